@@ -1,8 +1,14 @@
 # demo   prints recorded messages as JMS reads them
-# test   checks format, vets, builds, runs the tests, and each fuzz target with FUZZ inputs
-# lint   runs staticcheck and govulncheck, which needs the Go vulnerability database
+# test   checks format, vets, and runs every test, property tests at a small size
 # bench  prints a table of the benchmarks, beside go-amqp; some 5 minutes.
 #        BENCH=IDs/ParseID selects benchmarks, as go test -bench does
+#
+# race         runs the tests with the race detector
+# test-long    runs property tests at full size, builds for other platforms, and gives each fuzz
+#              target FUZZ inputs
+# staticcheck  checks the files that the last release does not have
+# compatible   checks that programs written for a release still compile
+# lint         runs staticcheck and govulncheck, which needs the Go vulnerability database
 #
 # bench-peers       is like bench, with Qpid JMS, proton-j, Broker-J, Artemis and ActiveMQ Classic
 # bench-peers-once  runs each JVM benchmark once, without measuring
@@ -23,33 +29,36 @@ COUNTS ?= 6
 # -race needs a supported platform, cgo and a C compiler.
 race = $(shell $(GO) list -race unsafe >/dev/null 2>&1 && set -- $$($(GO) env CC) && command -v "$$1" >/dev/null && echo -race)
 
-.PHONY: demo test format vet build unit fuzz lint bench bench-peers bench-peers-once jvm broker ask interop-java interop interop-rabbitmq interop-workers
+.PHONY: demo test race test-long staticcheck compatible format vet build unit fuzz lint bench bench-peers bench-peers-once jvm broker ask interop-java interop interop-rabbitmq interop-workers
 
 demo:
 	@$(GO) run ./internal/cmd/jmswire demo
 
-test: format vet build unit fuzz
+test: format vet unit
+
+test-long: build fuzz
+	AMQPJMS_LONG=1 $(GO) test $(race) -timeout 60m ./...
 
 format:
 	@files=$$(gofmt -l .) && test -z "$$files" || { echo "needs gofmt: $$files"; exit 1; }
 
 vet:
-	$(GO) vet ./...
 	$(GO) vet -tags interop ./...
-	GOARCH=386 $(GO) vet ./...
 
 # 32-bit ints, big-endian bytes, and systems other than Linux.
 platforms = linux/386 linux/s390x windows/amd64 darwin/arm64 js/wasm
 
 build:
+	GOARCH=386 $(GO) vet ./...
 	@set -eu; for p in $(platforms); do \
 		echo "$(GO) build for $$p"; GOOS=$${p%/*} GOARCH=$${p#*/} $(GO) build ./...; \
 	done
 
 unit:
-	@test -n "$(race)" || echo "running without -race, which needs cgo and a C compiler"
-	$(GO) test $(race) ./...
-	$(if $(race),$(GO) test -run '^TestSelectorAllocates$$' .) # sync.Pool allocates with -race
+	$(GO) test -vet off ./...
+
+race:
+	$(GO) test -vet off -race ./...
 
 # go test fuzzes one target at a time. The list has the targets of a package, then its path.
 fuzz:
@@ -61,9 +70,10 @@ fuzz:
 		$(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZ)x "$$package" </dev/null; \
 	done
 
-lint:
-	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags interop ./...
-	@echo "staticcheck: passed"
+staticcheck compatible:
+	@GO=$(GO) .ci/$@
+
+lint: staticcheck
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.9.0 ./...
 	@echo "govulncheck: passed"
 

@@ -17,12 +17,15 @@ import (
 )
 
 // TestAPI compares the package's exported names with testdata/api.txt. After an intended change,
-// copy the lines that it reports.
+// run it with UPDATE_API=1.
 func TestAPI(t *testing.T) {
+	exported := exportedAPI(t)
+	if os.Getenv("UPDATE_API") != "" {
+		require.NoError(t, os.WriteFile(filepath.Join("testdata", "api.txt"), []byte(strings.Join(exported, "\n")+"\n"), 0o644))
+	}
 	b, err := os.ReadFile(filepath.Join("testdata", "api.txt"))
 	require.NoError(t, err)
 	listed := strings.Split(strings.TrimSuffix(string(b), "\n"), "\n")
-	exported := exportedAPI(t)
 	require.Empty(t, without(exported, listed), "exported and not listed")
 	require.Empty(t, without(listed, exported), "listed and not exported")
 	require.Equal(t, exported, listed, "sorted, without duplicates")
@@ -32,21 +35,26 @@ func without(lines, others []string) string {
 	return strings.Join(slices.DeleteFunc(slices.Clone(lines), func(s string) bool { return slices.Contains(others, s) }), "\n")
 }
 
-// Each file uses only declarations of files above it in CONTRIBUTING.md's list.
+// Each file uses only declarations of its layer and those above it in CONTRIBUTING.md's list.
 func TestFilesUseThoseAbove(t *testing.T) {
 	b, err := os.ReadFile("CONTRIBUTING.md")
 	require.NoError(t, err)
 	place := map[string]int{}
 	var files []*ast.File
 	fset := token.NewFileSet()
+	layer := 0
 	for line := range strings.Lines(string(b)) {
-		name, _, _ := strings.Cut(strings.TrimPrefix(line, "| `"), "` |")
-		if !strings.HasPrefix(line, "| `") || !strings.HasSuffix(name, ".go") {
+		cells := strings.Split(line, "|")
+		if len(cells) < 4 || !strings.HasSuffix(cells[2], ".go` ") {
 			continue
 		}
+		if strings.TrimSpace(cells[1]) != "" {
+			layer++
+		}
+		name := strings.Trim(cells[2], "` ")
 		file, err := parser.ParseFile(fset, name, nil, parser.SkipObjectResolution)
 		require.NoError(t, err)
-		place[name], files = len(files), append(files, file)
+		place[name], files = layer, append(files, file)
 	}
 	sources, err := filepath.Glob("*.go")
 	require.NoError(t, err)

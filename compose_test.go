@@ -408,6 +408,7 @@ func TestAppendReceivedProperties(t *testing.T) {
 
 // A store that keeps what a view says, and writes the message again, loses nothing that JMS sees.
 func TestAppendStored(t *testing.T) {
+	t.Parallel()
 	contentType := []string{"Content", "PropertyNames", "property JMS_AMQP_CONTENT_"} // "" is none in a Body
 	lost := map[string][]string{
 		"properties-empty-values":                   contentType,

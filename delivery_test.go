@@ -687,6 +687,7 @@ func TestDelayRequest(t *testing.T) {
 // A receiver reads the stamped delivery time to the millisecond, for any settings and form of
 // delay, also after forwarding.
 func TestStampRoundTrip(t *testing.T) {
+	t.Parallel()
 	r := rand.New(rand.NewPCG(8320, 608))
 	maybe := func() bool { return r.IntN(2) == 0 }
 	// Durations of all magnitudes, up to years.

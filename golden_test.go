@@ -2127,6 +2127,7 @@ func TestServiceBusShowsJMS(t *testing.T) {
 // What the Azure Service Bus SDKs do with messages from JMS and from this package. This is the
 // evidence for the problems that Check reports.
 func TestServiceBusFacts(t *testing.T) {
+	t.Parallel()
 	for _, row := range []struct{ fact, name, sdk, getter, shows string }{
 		{"an amqp-value null ends the Java receiver", "receive-lib-text-null", "java", "error", "NullPointerException"},
 		{"so does one from Qpid JMS", "receive-jms-body-text-not-set", "java", "error", "NullPointerException"},

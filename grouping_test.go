@@ -17,6 +17,7 @@ import (
 	"github.com/Azure/go-amqp"
 	"github.com/google/uuid"
 	"github.com/amqpjms/amqpjms/internal/feed"
+	"github.com/amqpjms/amqpjms/internal/testsize"
 	"github.com/amqpjms/amqpjms/internal/wire"
 	"github.com/stretchr/testify/require"
 )
@@ -1148,7 +1149,8 @@ func TestGroupsStatusCost(t *testing.T) {
 
 // Long random sequences of all operations.
 func TestGroupsBesideNaive(t *testing.T) {
-	for seed := range uint64(400) {
+	t.Parallel()
+	for seed := range testsize.Pick[uint64](48, 400) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rnd := rand.New(rand.NewPCG(seed, 1))
 			data := make([]byte, 2*rnd.IntN(400)+1)
@@ -1163,7 +1165,9 @@ func TestGroupsBesideNaive(t *testing.T) {
 
 // Queues that grow to many messages and groups, and shrink.
 func TestBigGroupsBesideNaive(t *testing.T) {
-	for seed := range uint64(32) {
+	t.Parallel()
+	for i := range testsize.Pick[uint64](2, 32) {
+		seed := (0 + 27*i) % 32 // the first two cover both strategies
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rnd := rand.New(rand.NewPCG(seed, 3))
 			data := []byte{byte(seed) | 32 | 64}
@@ -2015,7 +2019,9 @@ func TestGroupsFirstOfPageGone(t *testing.T) {
 
 // Many messages return at once to selective consumers, and others leave meanwhile.
 func TestManyReturnBesideNaive(t *testing.T) {
-	for seed := range uint64(32) {
+	t.Parallel()
+	for i := range testsize.Pick[uint64](2, 32) {
+		seed := (19 + 27*i) % 32 // the first two cover both strategies
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rnd := rand.New(rand.NewPCG(seed, 5))
 			data := []byte{byte(seed) | 32 | 64}

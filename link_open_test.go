@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/Azure/go-amqp"
@@ -151,6 +152,7 @@ func TestReceiverOptionsSendTheLink(t *testing.T) {
 // Only Unsubscribe ends a durable subscription. Leave and the end or loss of the connection keep
 // it.
 func TestLeaveKeepsDurableSubscription(t *testing.T) {
+	t.Parallel()
 	leave := map[string]func(context.Context, *amqp.Conn, *OpenConsumer) error{
 		"Leave": func(ctx context.Context, _ *amqp.Conn, o *OpenConsumer) error { return o.Leave(ctx) },
 		"Conn.Close": func(_ context.Context, c *amqp.Conn, _ *OpenConsumer) error {
@@ -183,6 +185,7 @@ func TestLeaveKeepsDurableSubscription(t *testing.T) {
 
 // After a lost connection, unsettled messages are redelivered.
 func TestLostConnectionKeepsDurableSubscription(t *testing.T) {
+	t.Parallel()
 	b := new(amqptest.Broker)
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
@@ -258,6 +261,7 @@ func TestLeaveAndUnsubscribeInAnyOrder(t *testing.T) {
 
 // If opening a durable subscription fails, no closing detach is sent that would end it.
 func TestFailedOpenKeepsDurableSubscription(t *testing.T) {
+	t.Parallel()
 	noFilter := func(a amqptest.Attach) amqptest.Answer { return amqptest.Answer{NoEcho: a.Receiver} }
 	for _, row := range []struct {
 		name   string
@@ -318,7 +322,9 @@ func TestUndecodableEndsDurableSubscription(t *testing.T) {
 }
 
 // Consumers of a shared subscription get each message once, on one connection and on two.
-func TestOpenSharedConsumers(t *testing.T) {
+func TestOpenSharedConsumers(t *testing.T) { synctest.Test(t, testOpenSharedConsumers) }
+
+func testOpenSharedConsumers(t *testing.T) {
 	for _, durable := range []bool{true, false} {
 		for _, clientID := range []string{"", "cid"} {
 			c := Consumer{Peer: able(), Destination: Destination{Kind: Topic, Name: "news"}, Subscription: "pool", Durable: durable, Shared: true, ClientID: clientID}
@@ -359,6 +365,7 @@ func TestOpenSharedConsumers(t *testing.T) {
 
 // Open creates a temporary destination that others can send to, and Leave deletes it.
 func TestOpenTemporaryDestination(t *testing.T) {
+	t.Parallel()
 	for _, row := range []struct {
 		kind    DestinationKind
 		address string

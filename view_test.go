@@ -341,6 +341,7 @@ func viewFields(v View) map[string]any {
 // The views of an encoded message and of go-amqp's decoded one agree, except for what go-amqp
 // hides.
 func TestViewsAgree(t *testing.T) {
+	t.Parallel()
 	seen, n := map[string]bool{}, 0
 	eachWire(t, func(c golden.Case, encoded []byte) {
 		var raw RawMessage

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/amqpjms/amqpjms/internal/testsize"
 	"github.com/stretchr/testify/require"
 )
 
@@ -152,7 +153,7 @@ func newBeside(t testing.TB, ranked bool) *beside {
 // The tree grows and shrinks several times, by entries in ascending, descending and random order.
 func TestTreeBesideSlice(t *testing.T) {
 	for _, ranked := range []bool{true, false} {
-		for seed := range uint64(9) {
+		for seed := range testsize.Pick[uint64](7, 9) {
 			t.Run(fmt.Sprintf("ranked %v, %d", ranked, seed), func(t *testing.T) {
 				rnd := rand.New(rand.NewPCG(seed, 1))
 				b := newBeside(t, ranked)

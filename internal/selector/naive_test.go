@@ -10,6 +10,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/amqpjms/amqpjms/internal/testsize"
 	"github.com/stretchr/testify/require"
 )
 
@@ -381,7 +382,8 @@ func ofAny(v any) Value {
 func TestNaive(t *testing.T) {
 	r := exprs{rand.New(rand.NewPCG(17, 3))}
 	got := map[Truth]int{}
-	for range 20000 {
+	n := testsize.Pick(4000, 20000)
+	for range n {
 		x := r.condition(r.IntN(6))
 		s := r.text(x, 0)
 		e, err := Parse(s)
@@ -408,6 +410,6 @@ func TestNaive(t *testing.T) {
 		}
 	}
 	for _, truth := range []Truth{False, Unknown, True} {
-		require.Greater(t, got[truth], 10000, "%v", truth)
+		require.Greater(t, got[truth], n/2, "%v", truth)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/amqpjms/amqpjms/internal/testsize"
 	"github.com/stretchr/testify/require"
 )
 
@@ -50,7 +51,7 @@ func check[T any](t testing.TB, p *Pool[T]) {
 
 // A map is the reference for a pool.
 func TestPoolBesideMap(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range testsize.Pick[uint64](1, 20) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		var p Pool[int]
 		want := map[uint32]int{}
