@@ -1,0 +1,106 @@
+package amqpjms
+
+import (
+	"context"
+	"errors"
+
+	"github.com/Azure/go-amqp"
+)
+
+// An OpenConsumer is a consumer opened with go-amqp, in its own session. Leave ends that session and
+// keeps a durable subscription. Receiver.Close deletes the subscription, and so does an error of
+// the link, such as a message that go-amqp cannot decode (see [CharRewriter]). Methods are safe for
+// concurrent use.
+type OpenConsumer struct {
+	Receiver    *amqp.Receiver
+	Destination Destination // with the name of a temporary one from the peer
+
+	session *amqp.Session
+}
+
+// Open attaches the consumer. Dial conn with c.ClientID as amqp.ConnOptions.ContainerID. Nothing
+// checks that, and with another one a durable subscription is not found again. k is 1 unless the
+// connection has several consumers of a shared subscription, see [Consumer.Link]; for credit see
+// amqp.ReceiverOptions. A temporary destination without a name is created, and lives until Leave:
+// use it as a reply-to. A changed selector, no-local or topic replaces a durable subscription.
+//
+// Errors are those of [Consumer.Link] and go-amqp, and a *[ValueError] if the peer does not accept
+// a filter or returns no address. On error a durable subscription stays, even a new one.
+func (c Consumer) Open(ctx context.Context, conn *amqp.Conn, k int, credit int32) (*OpenConsumer, error) {
+	l, err := c.link(k)
+	if err != nil {
+		return nil, err
+	}
+	options, err := l.ReceiverOptions()
+	if err != nil {
+		return nil, err
+	}
+	options.Credit = credit
+	session, err := conn.NewSession(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	o := &OpenConsumer{Destination: c.Destination, session: session}
+	if err := o.attach(ctx, l, options); err != nil {
+		// Closing the receiver would delete a durable subscription, and so would another attach in
+		// this session, as go-amqp then closes abandoned links. If ctx is done, this does not wait,
+		// but the session still ends.
+		_ = session.Close(ctx)
+		return nil, err
+	}
+	return o, nil
+}
+
+func (o *OpenConsumer) attach(ctx context.Context, l Link, options *amqp.ReceiverOptions) (err error) {
+	refuse := func(what, value, why string) error {
+		return &ValueError{What: what, Value: value, Err: errors.New(why)}
+	}
+	kind, noAddress := o.Destination.Kind, "the peer returned no address"
+	if l.Dynamic && kind == TemporaryTopic { // created by a sender, which stays open until the session ends
+		makerOptions, err := temporaryLink(kind).SenderOptions()
+		if err != nil {
+			return err
+		}
+		maker, err := o.session.NewSender(ctx, "", makerOptions)
+		if err != nil {
+			return err
+		}
+		if l.Address, options.DynamicAddress = maker.Address(), false; l.Address == "" {
+			return refuse("consumer", kind.String(), noAddress)
+		}
+	}
+	if o.Receiver, err = o.session.NewReceiver(ctx, l.Address, options); err != nil {
+		return err
+	}
+	refused := func(filter string) bool { return o.Receiver.LinkSourceFilterValue(filter) == nil } // [amqp 3.5.1]
+	switch address := o.Receiver.Address(); {
+	case l.Selector != "" && refused(filterSelector):
+		return refuse("filter", filterSelector, "not accepted by the peer")
+	case l.NoLocal && refused(filterNoLocal):
+		return refuse("filter", filterNoLocal, "not accepted by the peer")
+	case l.Dynamic && address == "":
+		return refuse("consumer", kind.String(), noAddress)
+	case l.Dynamic:
+		o.Destination = Destination{Kind: kind, Name: address, Address: address}
+	}
+	return nil
+}
+
+// Leave ends the consumer and keeps a durable subscription. First settle the messages that it
+// holds, including prefetched ones (Receiver.Prefetched): ModifiedFailed if handling had started,
+// Released if not. Peers treat unsettled ones differently.
+func (o *OpenConsumer) Leave(ctx context.Context) error { return o.session.Close(ctx) }
+
+// Unsubscribe ends the consumer and deletes its subscription, unless a shared durable one has other
+// consumers. To delete a subscription without a consumer, open it with a credit of -1, to receive no
+// messages, and call Unsubscribe; an unknown one is created and deleted without an error. If ctx is
+// done first, the subscription is deleted later, and the consumer still needs Leave.
+func (o *OpenConsumer) Unsubscribe(ctx context.Context) error {
+	if err := o.Receiver.Close(ctx); err != nil {
+		if ctx.Err() == nil { // otherwise the end of the session would overtake the detach
+			_ = o.session.Close(ctx)
+		}
+		return err
+	}
+	return o.session.Close(ctx)
+}

@@ -1,0 +1,320 @@
+package amqpjms
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/amqpjms/amqpjms/internal/wire"
+)
+
+// A DestinationKind is the kind of a destination. The zero DestinationKind is UnknownKind.
+type DestinationKind uint8
+
+const (
+	UnknownKind DestinationKind = iota
+	Queue
+	Topic
+	TemporaryQueue
+	TemporaryTopic
+)
+
+// String returns the kind, such as "temporary queue".
+func (k DestinationKind) String() string {
+	switch k {
+	case UnknownKind:
+		return "unknown"
+	case Queue:
+		return "queue"
+	case Topic:
+		return "topic"
+	case TemporaryQueue:
+		return "temporary queue"
+	case TemporaryTopic:
+		return "temporary topic"
+	}
+	return "DestinationKind(" + strconv.Itoa(int(k)) + ")"
+}
+
+// IsQueue reports whether the kind is a queue, temporary or not.
+func (k DestinationKind) IsQueue() bool { return k == Queue || k == TemporaryQueue }
+
+// IsTopic reports whether the kind is a topic, temporary or not.
+func (k DestinationKind) IsTopic() bool { return k == Topic || k == TemporaryTopic }
+
+// IsTemporary reports whether the kind is a temporary queue or topic.
+func (k DestinationKind) IsTemporary() bool { return k == TemporaryQueue || k == TemporaryTopic }
+
+// Annotation returns the value of [AnnotationDestination] and [AnnotationReplyTo], 0 to 3, or -1
+// for an unknown kind. Send it as an int8, which is AMQP's byte: peers ignore or reject other
+// types.
+func (k DestinationKind) Annotation() int8 {
+	if !k.valid() {
+		return -1
+	}
+	return int8(k - Queue)
+}
+
+func (k DestinationKind) valid() bool { return Queue <= k && k <= TemporaryTopic }
+
+// A Destination is the destination of a message or reply. The zero Destination is none.
+// Destinations are comparable.
+type Destination struct {
+	Kind DestinationKind
+	Name string // as used by applications, without the peer's prefix
+
+	// Address, if set, is the address on the wire and overrides Name. [Peer.Destination] sets it if
+	// the name would give another address, and [View.Reply] to keep the request's address.
+	Address string
+}
+
+// IsZero reports whether there is no destination.
+func (d Destination) IsZero() bool { return d == Destination{} }
+
+// String returns kind and name, such as "queue orders".
+func (d Destination) String() string {
+	if d.IsZero() {
+		return "none"
+	}
+	return d.Kind.String() + " " + cmp.Or(d.Name, d.Address)
+}
+
+// DestinationKindFrom returns the kind of a destination from the values of two annotations. The
+// first, x-opt-jms-dest or x-opt-jms-reply-to, is an integer from 0 to 3 or words. If it is
+// invalid, the older x-opt-to-type or x-opt-reply-type decides, in words: queue or topic, and
+// optionally temporary, separated by commas. For other values, including nil, it returns
+// [UnknownKind].
+func DestinationKindFrom(annotation, legacy any) DestinationKind {
+	a := scalarFrom(annotation)
+	if kind := kindFrom(&a); kind != UnknownKind {
+		return kind
+	}
+	a = scalarFrom(legacy)
+	return kindFromText(&a)
+}
+
+// kindFrom returns the kind in an annotation.
+func kindFrom(annotation *scalar) DestinationKind {
+	if n := annotation.number(); n.kind == numberInteger {
+		return kindOfNumber(n.n)
+	}
+	return kindFromText(annotation)
+}
+
+func kindOfNumber(n int64) DestinationKind {
+	if 0 <= n && n <= int64(TemporaryTopic.Annotation()) {
+		return Queue + DestinationKind(n)
+	}
+	return UnknownKind
+}
+
+func kindFromText(annotation *scalar) DestinationKind {
+	if annotation.typ != wire.String && annotation.typ != wire.Symbol {
+		return UnknownKind
+	}
+	words := annotation.string()
+	kind, temporary := UnknownKind, false
+	for word := range strings.SplitSeq(words, ",") {
+		switch word = strings.Trim(word, " "); {
+		case strings.EqualFold(word, "queue") && kind == UnknownKind:
+			kind = Queue
+		case strings.EqualFold(word, "topic") && kind == UnknownKind:
+			kind = Topic
+		case strings.EqualFold(word, "temporary") && !temporary:
+			temporary = true
+		default:
+			return UnknownKind
+		}
+	}
+	if kind != UnknownKind && temporary {
+		kind += TemporaryQueue - Queue
+	}
+	return kind
+}
+
+// Address returns the address of a destination at the peer: d.Address, or the peer's prefix and the
+// name, percent-encoded if necessary. It keeps names that already have the prefix, and those of
+// temporary destinations, which the peer generates.
+//
+// For a peer with percent-encoded names, it also converts bare names, as in the reply-to of AMQP
+// 0-9-1 clients, and addresses of RabbitMQ 3. An unknown kind, a missing name and invalid UTF-8 are
+// errors, of type *[ValueError].
+func (p Peer) Address(d Destination) (string, error) {
+	switch {
+	case d.IsZero():
+		return "", nil
+	case !d.Kind.valid():
+		return "", &ValueError{What: "destination", Value: quote(d.Name),
+			Err: fmt.Errorf("kind is %v, want queue, topic, temporary queue or temporary topic (Destination.Kind)", d.Kind)}
+	case d.Address != "":
+		if err := checkText("address", d.Address); err != nil {
+			return "", err
+		}
+		return p.replyAddress(d.Address, d.Kind), nil
+	case d.Name == "":
+		return "", &ValueError{What: "destination", Value: d.Kind.String(), Err: errors.New("no name (Destination.Name)")}
+	}
+	if err := checkText("destination", d.Name); err != nil {
+		return "", err
+	}
+	prefix := p.prefix(d.Kind)
+	if err := checkText("address", prefix); err != nil {
+		return "", err
+	}
+	switch {
+	case strings.HasPrefix(d.Name, prefix): // or no prefix
+		return p.replyAddress(d.Name, d.Kind), nil
+	case p.PercentEncoded:
+		return prefix + percentEncoded(d.Name), nil
+	}
+	return prefix + d.Name, nil
+}
+
+// RabbitMQ's addresses of exchanges in format v2, and the prefixes of format v1.
+const (
+	exchangesV2 = "/exchanges/"
+	exchangeV1  = "/exchange/"
+	topicV1     = "/topic/"
+	queueV1     = "/queue/"
+	amqQueueV1  = "/amq/queue/"
+)
+
+// replyAddress converts an address for the peer. If the peer has percent-encoded names, a bare name
+// gets its prefix, format v1 becomes v2, and the rest is encoded. Otherwise it does not change.
+func (p Peer) replyAddress(address string, kind DestinationKind) string {
+	if !p.PercentEncoded || address == "" {
+		return address
+	}
+	rest := ""
+	after := func(prefix string) (ok bool) {
+		rest, ok = strings.CutPrefix(address, prefix)
+		return ok && prefix != "" && rest != ""
+	}
+	switch {
+	case after(p.QueuePrefix):
+		return p.QueuePrefix + encodedOnce(rest)
+	case after(exchangesV2), after(exchangeV1):
+		exchange, key, hasKey := strings.Cut(rest, "/")
+		if hasKey {
+			return exchangesV2 + encodedOnce(exchange) + "/" + encodedOnce(key)
+		}
+		return exchangesV2 + encodedOnce(exchange)
+	case after(p.TopicPrefix):
+		return p.TopicPrefix + encodedOnce(rest)
+	case after(queueV1), after(amqQueueV1):
+		return p.QueuePrefix + encodedOnce(rest)
+	case after(topicV1):
+		return p.TopicPrefix + encodedOnce(rest)
+	}
+	prefix := p.QueuePrefix
+	if kind.IsTopic() {
+		prefix = p.TopicPrefix
+	}
+	if prefix == "" {
+		return encodedOnce(address)
+	}
+	return prefix + percentEncoded(address)
+}
+
+// percentEncoded encodes all but unreserved characters [rfc 3986 2.3].
+func percentEncoded(name string) string { return encode(name, unreserved) }
+
+// encodedOnce encodes a name that may already be encoded, which it is if every % starts an encoded
+// byte.
+func encodedOnce(name string) string {
+	if _, err := url.PathUnescape(name); err != nil {
+		return percentEncoded(name)
+	}
+	return encode(name, func(c byte) bool { return c == '%' || unreserved(c) })
+}
+
+func unreserved(c byte) bool {
+	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '-' || c == '.' || c == '_' || c == '~'
+}
+
+// encode percent-encodes the bytes for which keep returns false.
+func encode(name string, keep func(c byte) bool) string {
+	n := 0
+	for i := range len(name) {
+		if !keep(name[i]) {
+			n++
+		}
+	}
+	if n == 0 {
+		return name
+	}
+	b := make([]byte, 0, len(name)+2*n)
+	for i := range len(name) {
+		if c := name[i]; keep(c) {
+			b = append(b, c)
+		} else {
+			b = append(b, '%', upperHex[c>>4], upperHex[c&0xf])
+		}
+	}
+	return string(b)
+}
+
+const upperHex = "0123456789ABCDEF"
+
+// Destination returns the destination of an address at the peer. If kind is unknown, the longest
+// matching prefix decides, then fallback, and then it is a queue. The name has no prefix and is
+// percent-decoded if the peer encodes names. [Peer.Address] converts it back, or returns an error
+// if the address is empty or not valid UTF-8.
+func (p Peer) Destination(address string, kind, fallback DestinationKind) Destination {
+	return p.destination(address, kind, fallback)
+}
+
+func (p *Peer) destination(address string, kind, fallback DestinationKind) Destination {
+	if !kind.valid() {
+		kind = p.kindOfPrefix(address)
+	}
+	if !kind.valid() {
+		kind = fallback
+	}
+	if !kind.valid() {
+		kind = Queue
+	}
+	d := Destination{Kind: kind, Name: address}
+	prefix := p.prefix(kind)
+	if prefix == "" {
+		return d
+	}
+	rest, stripped := strings.CutPrefix(address, prefix)
+	d.Name = rest
+	if stripped && p.PercentEncoded {
+		if name, err := url.PathUnescape(rest); err == nil && utf8.ValidString(name) {
+			d.Name = name
+		}
+	}
+	// Keep the address if the name would give a different one.
+	if !stripped || d.Name == "" || strings.HasPrefix(d.Name, prefix) || p.PercentEncoded && percentEncoded(d.Name) != rest {
+		d.Address = address
+	}
+	return d
+}
+
+// kindOfPrefix returns the kind with the longest prefix of an address.
+func (p *Peer) kindOfPrefix(address string) DestinationKind {
+	kind, length := UnknownKind, 0
+	for _, k := range [...]DestinationKind{Queue, Topic} {
+		if prefix := p.prefix(k); len(prefix) > length && strings.HasPrefix(address, prefix) {
+			kind, length = k, len(prefix)
+		}
+	}
+	return kind
+}
+
+// prefix returns the address prefix for a kind of destination.
+func (p *Peer) prefix(kind DestinationKind) string {
+	switch kind {
+	case Queue:
+		return p.QueuePrefix
+	case Topic:
+		return p.TopicPrefix
+	}
+	return ""
+}

@@ -1,0 +1,88 @@
+package amqpjms
+
+import (
+	"errors"
+	"math"
+	"strconv"
+	"unicode/utf8"
+
+	"github.com/amqpjms/amqpjms/internal/wire"
+)
+
+// A WireError reports malformed AMQP, or a malformed selector: what was read, where, and why.
+type WireError struct {
+	In     string // the part that was read: "header", "message", "message-id", "body", …
+	Offset int    // in the bytes passed, for methods of a RawMessage in those passed to Parse
+	Err    error  // io.ErrUnexpectedEOF if bytes are missing
+}
+
+func (e *WireError) Error() string {
+	return "amqpjms: " + e.In + " at byte " + strconv.Itoa(e.Offset) + ": " + e.Err.Error()
+}
+
+func (e *WireError) Unwrap() error { return e.Err }
+
+// wireError returns a WireError for bytes that start at offset base.
+func wireError(in string, base int, err *wire.Error) error {
+	return &WireError{In: in, Offset: base + err.Offset, Err: err.Err}
+}
+
+// A ValueError reports a value that JMS or AMQP does not allow.
+type ValueError struct {
+	What  string // "id", "time to live", …
+	Value string // formatted; strings are quoted, and truncated to 64 bytes
+	Err   error  // the reason, and what to do
+}
+
+func (e *ValueError) Error() string {
+	return "amqpjms: " + e.What + " " + e.Value + ": " + e.Err.Error()
+}
+
+func (e *ValueError) Unwrap() error { return e.Err }
+
+// quote quotes s for an error, truncated to 64 bytes.
+func quote[T string | []byte](s T) string {
+	const most = 64
+	if len(s) <= most {
+		return strconv.Quote(string(s))
+	}
+	return strconv.Quote(string(s[:most])) + "… (" + strconv.Itoa(len(s)) + " bytes)"
+}
+
+var (
+	errNotUTF8  = errors.New("not valid UTF-8")
+	errTooLong  = errors.New("longer than AMQP can carry")
+	errOverflow = errors.New("overflows int64 milliseconds")
+)
+
+// checkText returns an error unless text is a valid string [amqp 1.6.20].
+func checkText(what, text string) error {
+	if isText(text) {
+		return nil
+	}
+	return wrongText(what, text)
+}
+
+// wrongText returns the error for text that is not a valid string.
+func wrongText(what, text string) error {
+	if uint64(len(text)) > math.MaxUint32 {
+		return &ValueError{What: what, Value: quote(text), Err: errTooLong}
+	}
+	return &ValueError{What: what, Value: quote(text), Err: errNotUTF8}
+}
+
+// isText reports whether text is a valid string.
+func isText(text string) bool {
+	return uint64(len(text)) <= math.MaxUint32 && (wire.IsASCII(text) || utf8.ValidString(text)) // the first is faster
+}
+
+// checkSymbol returns an error unless text is a valid symbol [amqp 1.6.21].
+func checkSymbol(what, text string) error {
+	if uint64(len(text)) > math.MaxUint32 {
+		return &ValueError{What: what, Value: quote(text), Err: errTooLong}
+	}
+	if !wire.IsASCII(text) {
+		return &ValueError{What: what, Value: quote(text), Err: errors.New("not ASCII")}
+	}
+	return nil
+}

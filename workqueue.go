@@ -1,0 +1,93 @@
+package amqpjms
+
+// A work is a held message.
+type work struct {
+	view    View
+	key     GroupKey
+	err     error // from Key
+	retries int   // so far
+	ref     Ref
+	by      *GroupConsumer[*work]
+}
+
+// A workQueue decides which message to handle next. It starts no goroutine and reads no clock. In each
+// group, a consumer holds one message at a time, from next to done.
+type workQueue struct {
+	groups *Groups[*work]
+	spare  []*GroupConsumer[*work] // those that hold nothing
+	due    []*work                 // messages to retry now
+	free   int                     // number of free handlers
+}
+
+func newWorkQueue(handlers int) *workQueue {
+	return &workQueue{groups: NewShared[*work](GroupOptions[*work]{Ungrouped: true}), free: handlers}
+}
+
+// add adds a new message.
+func (q *workQueue) add(j *work) { j.ref, _ = q.groups.Add(j, j.key) }
+
+// next returns a message to handle now, or nil if there is none or no handler is free.
+func (q *workQueue) next() *work {
+	if q.free == 0 {
+		return nil
+	}
+	if len(q.due) > 0 {
+		j := q.due[0]
+		q.due = q.due[1:]
+		q.free--
+		return j
+	}
+	if len(q.spare) == 0 {
+		q.spare = append(q.spare, q.groups.Open(nil))
+	}
+	last := len(q.spare) - 1
+	j, _, ok := q.spare[last].Next()
+	if !ok {
+		return nil
+	}
+	j.by, q.spare = q.spare[last], q.spare[:last]
+	q.free--
+	return j
+}
+
+// pause frees the handler of a message that failed. Its group waits for it.
+func (q *workQueue) pause() { q.free++ }
+
+// resume has next return a paused message.
+func (q *workQueue) resume(j *work) { q.due = append(q.due, j) }
+
+// behind removes and returns the messages that wait for one that is handled, in order.
+func (q *workQueue) behind(j *work) (behind []*work) {
+	if j.key.IsZero() {
+		return nil
+	}
+	for ref, later := range q.groups.Waiting(j.key) {
+		behind = append(behind, later)
+		q.groups.Remove(ref)
+	}
+	return behind
+}
+
+// done removes a message, and frees its group and handler.
+func (q *workQueue) done(j *work) {
+	q.groups.Settle(j.ref)
+	q.spare = append(q.spare, j.by)
+	q.free++
+}
+
+// rest removes and returns the messages that are not handled, in order. It leaves those that wait for
+// one that is, because they would overtake it.
+func (q *workQueue) rest() (rest []*work) {
+	for _, j := range q.due {
+		q.groups.Release(j.ref)
+		q.spare = append(q.spare, j.by)
+	}
+	q.due = nil
+	for ref, j := range q.groups.Messages() {
+		if j.key.IsZero() || q.groups.Owner(j.key) == nil {
+			rest = append(rest, j)
+			q.groups.Remove(ref)
+		}
+	}
+	return rest
+}
