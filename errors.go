@@ -9,6 +9,51 @@ import (
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
+// Reasons that a program can tell apart with [errors.Is]. The errors that match them have a type and
+// text of their own.
+const (
+	ErrUnsupported    = reason("the peer lacks the feature") // also matches errors.ErrUnsupported
+	ErrNoReplyTo      = reason("the message has no reply-to")
+	ErrWrongKind      = reason("the body is of another kind")
+	ErrNotSent        = reason("not sent")                 // the message will never arrive
+	ErrNotAccepted    = reason("not accepted by the peer") // also matches ErrNotSent
+	ErrReleased       = reason("released by the peer")     // no queue took it; also matches ErrNotAccepted
+	ErrOutcomeUnknown = reason("outcome unknown")          // the message may have arrived, or arrive later
+	ErrGraceOverrun   = reason("handlers outlasted the grace")
+)
+
+// A reason is an error that can be a constant.
+type reason string
+
+func (r reason) Error() string { return "amqpjms: " + string(r) }
+
+// Unwrap returns the more general reason, if there is one.
+func (r reason) Unwrap() error {
+	switch r {
+	case ErrUnsupported:
+		return errors.ErrUnsupported
+	case ErrReleased:
+		return ErrNotAccepted
+	case ErrNotAccepted:
+		return ErrNotSent
+	}
+	return nil
+}
+
+// mark returns an error that reads like err, and matches r too.
+func (r reason) mark(err error) error { return &markedError{err, r} }
+
+// because returns an error with this text that matches r.
+func (r reason) because(why string) error { return r.mark(errors.New(why)) }
+
+type markedError struct {
+	error
+	reason reason
+}
+
+func (e *markedError) Unwrap() error        { return e.error }
+func (e *markedError) Is(target error) bool { return errors.Is(e.reason, target) }
+
 // A WireError reports malformed AMQP, or a malformed selector: what was read, where, and why.
 type WireError struct {
 	In     string // the part that was read: "header", "message", "message-id", "body", …
