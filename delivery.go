@@ -61,6 +61,19 @@ type Stamp struct {
 	Expiration   int64 // JMSExpiration, or 0
 
 	DeliveryDelay int64 // in milliseconds
+
+	// DelayForm overrides Peer.Delay if it is set. [Producer.Stamp] leaves it unset.
+	//
+	// Deprecated: Use Peer.Delay.
+	DelayForm DelayForm `json:",omitzero"`
+}
+
+// delayForm returns the form in which the delay is written.
+func (s *Stamp) delayForm() DelayForm {
+	if s.DelayForm != DelayUnset {
+		return s.DelayForm
+	}
+	return s.Peer.Delay
 }
 
 // Stamp returns the fields of a message sent now with an id. The zero ID means none.
@@ -188,7 +201,7 @@ func (s Stamp) Annotations() iter.Seq2[string, any] {
 		}
 		form := DelayUnset
 		if s.DeliveryDelay > 0 {
-			form = s.Peer.Delay
+			form = s.delayForm()
 		}
 		for _, e := range delayAnnotations(form, s.DeliveryTime, s.DeliveryDelay) {
 			if !yield(e.Name, e.Value) {
@@ -203,7 +216,7 @@ func (s Stamp) Annotations() iter.Seq2[string, any] {
 // of delay, do not also send the application's AMQ_SCHEDULED_DELAY.
 func (s Stamp) ApplicationProperties() iter.Seq2[string, any] {
 	return func(yield func(string, any) bool) {
-		if s.Peer.Delay != DelayProperty {
+		if s.delayForm() != DelayProperty {
 			return
 		}
 		var delay any
@@ -217,6 +230,7 @@ func (s Stamp) ApplicationProperties() iter.Seq2[string, any] {
 // complete sets the address in a stamp that [Producer.Stamp] did not make. It returns an error if
 // there is none, or if the delay cannot be written in its form.
 func (s *Stamp) complete() (err error) {
+	s.Peer.Delay = s.delayForm()
 	if s.DeliveryDelay > 0 {
 		if err := s.Peer.Delay.unfit(s.Timestamp != 0, "Stamp.Peer", "Stamp.Timestamp"); err != nil {
 			return &ValueError{What: "delivery delay", Value: milliseconds(s.DeliveryDelay), Err: err}
@@ -447,10 +461,18 @@ type Forwarder struct {
 	// NodeDefault is the mode of a message whose header has no durable. For [Forwarder.Forward]
 	// that is only a message without a header; see [HeaderFrom].
 	NodeDefault DeliveryMode
+
+	// Served says that messages have already waited at From. Their delay is removed, due or not.
+	//
+	// Deprecated: A delivery time that is past has no effect. Use a [Change] to remove any other.
+	Served bool `json:",omitzero"`
 }
 
 // delay returns the request to forward.
 func (f Forwarder) delay(d *delays, now time.Time) (DelayRequest, error) {
+	if f.Served {
+		return DelayRequest{}, nil
+	}
 	request, err := d.request(Opt[int64]{})
 	if err != nil || request.Form == DelayUnset {
 		return DelayRequest{}, err
