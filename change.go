@@ -265,33 +265,3 @@ func canBeEntry(v any) bool {
 }
 
 var errNotScalar = errors.New("want a scalar AMQP value or a RawValue")
-
-// Append appends a copy of an encoded message to dst, as forwarded now. It makes durable explicit
-// ([Header.Explicit]), removes first-acquirer, delivery-count and delivery annotations, and
-// replaces the delay by its end ([Forwarder.To]). The rest keeps its encoding. The ttl does not
-// change; see [Header.LowerTTL].
-//
-// On error, a *[WireError] or *[ValueError], it returns dst unchanged: for a malformed message or
-// delay, a relative delay without a creation-time, and a delay that is not over if the next peer
-// cannot delay. dst must not overlap msg. Without a delay it allocates only to grow dst.
-func (f Forwarder) Append(dst, msg []byte, now time.Time) ([]byte, error) {
-	var m RawMessage
-	if err := m.Parse(msg); err != nil {
-		return dst, err
-	}
-	byProperty := f.From.Delay == DelayProperty
-	d, err := m.delays(byProperty, false)
-	if err != nil {
-		return dst, err
-	}
-	delay, err := f.delay(&d, now)
-	if err != nil {
-		return dst, err
-	}
-	delayed := delayAnnotations(delay.Form, delay.Time, 0)
-	c := Change{Header: Some(f.header(m.Header)), DropDeliveryAnnotations: true, Annotations: delayed[:]}
-	if byProperty {
-		c.ApplicationProperties = []Entry{{Name: propertyScheduledDelay}}
-	}
-	return c.AppendTo(dst, &m)
-}

@@ -446,55 +446,6 @@ func (d DelayRequest) RejectError() (condition, description string) {
 	return "amqp:not-implemented", "delayed delivery is not supported; the message requests it by " + d.Form.String()
 }
 
-// A Forwarder forwards messages from one peer to another. The zero Forwarder works for unknown
-// peers. Forwarders are comparable.
-type Forwarder struct {
-	// From is the peer that messages come from. AMQ_SCHEDULED_DELAY is a delay if its form is
-	// [DelayProperty], and otherwise belongs to the application.
-	From Peer
-
-	// To is the next peer. A delay is forwarded as an absolute time, even in the past, because a
-	// relative one would start again: in x-opt-scheduled-enqueue-time if that is To's form, or else
-	// in x-opt-delivery-time. If To cannot delay, a delay that is not over is an error.
-	To Peer
-
-	// NodeDefault is the mode of a message whose header has no durable. For [Forwarder.Forward]
-	// that is only a message without a header; see [HeaderFrom].
-	NodeDefault DeliveryMode
-
-	// Served says that messages have already waited at From. Their delay is removed, due or not.
-	//
-	// Deprecated: A delivery time that is past has no effect. Use a [Change] to remove any other.
-	Served bool `json:",omitzero"`
-}
-
-// delay returns the request to forward.
-func (f Forwarder) delay(d *delays, now time.Time) (DelayRequest, error) {
-	if f.Served {
-		return DelayRequest{}, nil
-	}
-	request, err := d.request(Opt[int64]{})
-	if err != nil || request.Form == DelayUnset {
-		return DelayRequest{}, err
-	}
-	if f.To.Delay == DelayNone && !request.Due(now) {
-		return DelayRequest{}, &ValueError{What: "delivery time", Value: strconv.FormatInt(request.Time, 10),
-			Err: fmt.Errorf("requested by %v, not due, and the peer cannot delay (Forwarder.To)", request.Form)}
-	}
-	request.Form = DelayAbsolute
-	if f.To.Delay == DelayEnqueueTime {
-		request.Form = DelayEnqueueTime
-	}
-	return request, nil
-}
-
-// header returns the header to forward, without fields that describe the previous delivery.
-func (f Forwarder) header(h Header) Header {
-	h = h.Explicit(f.NodeDefault)
-	h.FirstAcquirer, h.DeliveryCount = Opt[bool]{}, Opt[uint32]{}
-	return h
-}
-
 // annotationOf returns a message annotation, or nil. go-amqp decodes keys as strings, but programs
 // can also use symbols.
 func annotationOf(m *amqp.Message, name string) any {

@@ -432,62 +432,6 @@ func UnescapePropertyName(escaped string) string {
 	return strings.NewReplacer(escapedHyphen, "-", escapedDot, ".").Replace(escaped)
 }
 
-// Forward returns a message that forwards m now, by the rules of [Forwarder.Append]. It shares most
-// parts with m, which does not change and must still be settled. go-amqp does not tell an
-// amqp-value null from a missing body, so both become what [Body.Outgoing] returns.
-//
-// The error, a *[ValueError], is for a malformed header or delay, a relative delay without a
-// creation-time, a delay that is not over if the next peer cannot delay, and values that go-amqp
-// cannot write; see [Stamp.Apply]. For the last, forward the bytes with Append.
-func (f Forwarder) Forward(m *amqp.Message, now time.Time) (*amqp.Message, error) {
-	h, err := HeaderFrom(m.Header)
-	if err != nil {
-		return nil, err
-	}
-	byProperty := f.From.Delay == DelayProperty
-	d := delaysOf(m, byProperty)
-	delay, err := f.delay(&d, now)
-	if err != nil {
-		return nil, err
-	}
-	out := &amqp.Message{
-		Format:                m.Format,
-		Header:                f.header(h).MessageHeader(),
-		Annotations:           delayedAnnotations(m.Annotations, delay),
-		Properties:            m.Properties,
-		ApplicationProperties: m.ApplicationProperties,
-		Sequence:              m.Sequence,
-		Footer:                m.Footer,
-	}
-	b := bodyOf(m)
-	if b.form() == formNone {
-		b.Value = amqp.Null{} // go-amqp hides it
-	}
-	b = b.Outgoing(f.To)
-	out.Data, out.Value = b.Data, b.Value
-	if byProperty {
-		removeApplicationProperty(out, propertyScheduledDelay)
-	}
-	sections, err := writable(out, true)
-	if err != nil {
-		return nil, err
-	}
-	sections.Put(out)
-	return out, nil
-}
-
-// delayedAnnotations returns annotations with this delay and no other.
-func delayedAnnotations(a amqp.Annotations, delay DelayRequest) amqp.Annotations {
-	if len(a) == 0 && delay.Form == DelayUnset {
-		return a // keep an empty section
-	}
-	return edited(a, 1, func(a amqp.Annotations) {
-		for _, e := range delayAnnotations(delay.Form, delay.Time, 0) {
-			replaceAnnotation(a, e.Name, e.Value)
-		}
-	})
-}
-
 // replaceAnnotation sets an annotation, or removes it if value is nil.
 func replaceAnnotation(a amqp.Annotations, name string, value any) {
 	if len(a) > 0 {

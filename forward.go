@@ -1,0 +1,144 @@
+package amqpjms
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/Azure/go-amqp"
+)
+
+// A Forwarder forwards messages from one peer to another. The zero Forwarder works for unknown
+// peers. Forwarders are comparable.
+type Forwarder struct {
+	// From is the peer that messages come from. AMQ_SCHEDULED_DELAY is a delay if its form is
+	// [DelayProperty], and otherwise belongs to the application.
+	From Peer
+
+	// To is the next peer. A delay is forwarded as an absolute time, even in the past, because a
+	// relative one would start again: in x-opt-scheduled-enqueue-time if that is To's form, or else
+	// in x-opt-delivery-time. If To cannot delay, a delay that is not over is an error.
+	To Peer
+
+	// NodeDefault is the mode of a message whose header has no durable. For [Forwarder.Forward]
+	// that is only a message without a header; see [HeaderFrom].
+	NodeDefault DeliveryMode
+
+	// Served says that messages have already waited at From. Their delay is removed, due or not.
+	//
+	// Deprecated: A delivery time that is past has no effect. Use a [Change] to remove any other.
+	Served bool `json:",omitzero"`
+}
+
+// delay returns the request to forward.
+func (f Forwarder) delay(d *delays, now time.Time) (DelayRequest, error) {
+	if f.Served {
+		return DelayRequest{}, nil
+	}
+	request, err := d.request(Opt[int64]{})
+	if err != nil || request.Form == DelayUnset {
+		return DelayRequest{}, err
+	}
+	if f.To.Delay == DelayNone && !request.Due(now) {
+		return DelayRequest{}, &ValueError{What: "delivery time", Value: strconv.FormatInt(request.Time, 10),
+			Err: fmt.Errorf("requested by %v, not due, and the peer cannot delay (Forwarder.To)", request.Form)}
+	}
+	request.Form = DelayAbsolute
+	if f.To.Delay == DelayEnqueueTime {
+		request.Form = DelayEnqueueTime
+	}
+	return request, nil
+}
+
+// header returns the header to forward, without fields that describe the previous delivery.
+func (f Forwarder) header(h Header) Header {
+	h = h.Explicit(f.NodeDefault)
+	h.FirstAcquirer, h.DeliveryCount = Opt[bool]{}, Opt[uint32]{}
+	return h
+}
+
+// Append appends a copy of an encoded message to dst, as forwarded now. It makes durable explicit
+// ([Header.Explicit]), removes first-acquirer, delivery-count and delivery annotations, and
+// replaces the delay by its end ([Forwarder.To]). The rest keeps its encoding. The ttl does not
+// change; see [Header.LowerTTL].
+//
+// On error, a *[WireError] or *[ValueError], it returns dst unchanged: for a malformed message or
+// delay, a relative delay without a creation-time, and a delay that is not over if the next peer
+// cannot delay. dst must not overlap msg. Without a delay it allocates only to grow dst.
+func (f Forwarder) Append(dst, msg []byte, now time.Time) ([]byte, error) {
+	var m RawMessage
+	if err := m.Parse(msg); err != nil {
+		return dst, err
+	}
+	byProperty := f.From.Delay == DelayProperty
+	d, err := m.delays(byProperty, false)
+	if err != nil {
+		return dst, err
+	}
+	delay, err := f.delay(&d, now)
+	if err != nil {
+		return dst, err
+	}
+	delayed := delayAnnotations(delay.Form, delay.Time, 0)
+	c := Change{Header: Some(f.header(m.Header)), DropDeliveryAnnotations: true, Annotations: delayed[:]}
+	if byProperty {
+		c.ApplicationProperties = []Entry{{Name: propertyScheduledDelay}}
+	}
+	return c.AppendTo(dst, &m)
+}
+
+// Forward returns a message that forwards m now, by the rules of [Forwarder.Append]. It shares most
+// parts with m, which does not change and must still be settled. go-amqp does not tell an
+// amqp-value null from a missing body, so both become what [Body.Outgoing] returns.
+//
+// The error, a *[ValueError], is for a malformed header or delay, a relative delay without a
+// creation-time, a delay that is not over if the next peer cannot delay, and values that go-amqp
+// cannot write; see [Stamp.Apply]. For the last, forward the bytes with Append.
+func (f Forwarder) Forward(m *amqp.Message, now time.Time) (*amqp.Message, error) {
+	h, err := HeaderFrom(m.Header)
+	if err != nil {
+		return nil, err
+	}
+	byProperty := f.From.Delay == DelayProperty
+	d := delaysOf(m, byProperty)
+	delay, err := f.delay(&d, now)
+	if err != nil {
+		return nil, err
+	}
+	out := &amqp.Message{
+		Format:                m.Format,
+		Header:                f.header(h).MessageHeader(),
+		Annotations:           delayedAnnotations(m.Annotations, delay),
+		Properties:            m.Properties,
+		ApplicationProperties: m.ApplicationProperties,
+		Sequence:              m.Sequence,
+		Footer:                m.Footer,
+	}
+	b := bodyOf(m)
+	if b.form() == formNone {
+		b.Value = amqp.Null{} // go-amqp hides it
+	}
+	b = b.Outgoing(f.To)
+	out.Data, out.Value = b.Data, b.Value
+	if byProperty {
+		removeApplicationProperty(out, propertyScheduledDelay)
+	}
+	sections, err := writable(out, true)
+	if err != nil {
+		return nil, err
+	}
+	sections.Put(out)
+	return out, nil
+}
+
+// delayedAnnotations returns annotations with this delay and no other.
+func delayedAnnotations(a amqp.Annotations, delay DelayRequest) amqp.Annotations {
+	if len(a) == 0 && delay.Form == DelayUnset {
+		return a // keep an empty section
+	}
+	return edited(a, 1, func(a amqp.Annotations) {
+		for _, e := range delayAnnotations(delay.Form, delay.Time, 0) {
+			replaceAnnotation(a, e.Name, e.Value)
+		}
+	})
+}
