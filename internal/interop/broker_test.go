@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -20,8 +19,9 @@ type broker struct {
 	name    string // in the table
 	product string
 	version string // or its prefix
-	// start starts the broker and returns its host and port.
-	start func(t testing.TB) string
+	// configure chooses the ports and directories of a server. See own and shared.
+	configure      func(t testing.TB) *server
+	user, password string // if the broker requires them
 
 	peer amqpjms.Peer // DetectPeer must return it
 	// capabilities is set if an address needs the capability "queue" or "topic". Otherwise tests
@@ -31,6 +31,7 @@ type broker struct {
 	// prefixes from the broker.
 	jmsAddresses bool
 	topicPrefix  string // of topic names, on both sides
+	queuePrefix  string // of queue names, on both sides
 	// declared is set if queues must be declared before use, as on RabbitMQ 4.
 	declared bool
 	// drains is set if the broker always answers a drain.
@@ -44,8 +45,8 @@ func activeMQ() broker {
 		name:    "AMQ",
 		product: "ActiveMQ Classic",
 		version: "6.3.1",
-		start: func(t testing.TB) string {
-			return startEmbedded(t, "EmbeddedActiveMQ")
+		configure: func(t testing.TB) *server {
+			return embeddedActiveMQ(t)
 		},
 		peer: amqpjms.ActiveMQ(),
 	}
@@ -56,8 +57,8 @@ func brokerJ() broker {
 		name:    "BJ",
 		product: "Qpid Broker-J",
 		version: "10.1.0",
-		start: func(t testing.TB) string {
-			return startEmbedded(t, "EmbeddedBrokerJ")
+		configure: func(t testing.TB) *server {
+			return embedded(t, "EmbeddedBrokerJ")
 		},
 		peer: amqpjms.BrokerJ(),
 		// A topic is a binding key of an exchange that every virtual host has.
@@ -67,26 +68,13 @@ func brokerJ() broker {
 	}
 }
 
-// startEmbedded starts a broker that has a Java main class.
-func startEmbedded(t testing.TB, class string) string {
-	t.Helper()
-	port := strconv.Itoa(freePort(t))
-	cmd := java(class, port)
-	// It runs until standard input closes.
-	if _, err := cmd.StdinPipe(); err != nil {
-		t.Fatal(err)
-	}
-	startPeer(t, class, cmd).waitFor(t, "READY "+port, time.Minute)
-	return "127.0.0.1:" + port
-}
-
 func artemis() broker {
 	return broker{
 		name:    "ART",
 		product: "ActiveMQ Artemis",
 		version: "2.55.0",
-		start: func(t testing.TB) string {
-			return startEmbedded(t, "EmbeddedArtemis")
+		configure: func(t testing.TB) *server {
+			return embedded(t, "EmbeddedArtemis")
 		},
 		peer:         amqpjms.Artemis(),
 		capabilities: true,
@@ -150,7 +138,7 @@ func (b broker) tryConnect(t testing.TB, hostPort, containerID string) (*client,
 	tap := newWiretap(tcp)
 	host, _, _ := net.SplitHostPort(hostPort)
 	conn, err := amqp.NewConn(ctx, tap, &amqp.ConnOptions{
-		HostName: host, SASLType: amqp.SASLTypeAnonymous(), ContainerID: containerID,
+		HostName: host, SASLType: b.sasl(), ContainerID: containerID,
 	})
 	if err != nil {
 		tcp.Close()
@@ -165,7 +153,12 @@ func (b broker) tryConnect(t testing.TB, hostPort, containerID string) (*client,
 }
 
 // url returns the URL for the JMS application.
-func (c *client) url() string { return "amqp://" + c.hostPort }
+func (c *client) url() string {
+	if b := c.broker; b.user != "" {
+		return "amqp://" + c.hostPort + "?jms.username=" + b.user + "&jms.password=" + b.password
+	}
+	return "amqp://" + c.hostPort
+}
 
 // version returns the version reported by the broker.
 func (c *client) version() string {
@@ -189,7 +182,7 @@ func (c *client) queue(t testing.TB, name string) node {
 			t.Fatalf("declare queue %s: %v", name, err)
 		}
 	}
-	return c.broker.node(t, "queue", amqpjms.Destination{Kind: amqpjms.Queue, Name: name})
+	return c.broker.node(t, "queue", amqpjms.Destination{Kind: amqpjms.Queue, Name: c.broker.queuePrefix + name})
 }
 
 func (c *client) topic(t testing.TB, name string) node {

@@ -18,13 +18,14 @@ import (
 	"time"
 )
 
-// TestMain compiles the Java programs.
+// TestMain compiles the Java programs, and stops the shared brokers at the end.
 func TestMain(m *testing.M) {
 	if err := buildJava(); err != nil {
 		fmt.Fprintln(os.Stderr, "interop:", err)
 		os.Exit(1)
 	}
-	os.Exit(m.Run())
+	defer stopSharedServers()
+	m.Run()
 }
 
 func buildJava() error {
@@ -57,6 +58,7 @@ type peer struct {
 	log    *peerLog
 	exited chan struct{} // closed when the process has ended
 	err    error         // exit status, once exited is closed
+	kill   func() error  // kills the process and waits for it
 	done   bool          // it succeeded; do not log its output on failure
 }
 
@@ -95,14 +97,20 @@ func startPeer(t testing.TB, name string, cmd *exec.Cmd) *peer {
 		p.err = cmd.Wait()
 		close(p.exited)
 	}()
-	t.Cleanup(func() {
+	p.kill = sync.OnceValue(func() error {
 		// The process leads the group and the guard is in it, so the number cannot be reused before
 		// both have ended.
 		if err := syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
-			t.Errorf("%s could not be stopped: %v", name, err)
+			return err
 		}
 		line.Close()
 		<-p.exited
+		return nil
+	})
+	t.Cleanup(func() {
+		if err := p.kill(); err != nil {
+			t.Errorf("%s could not be stopped: %v", name, err)
+		}
 		if t.Failed() && !p.done {
 			t.Logf("log of %s:\n%s", name, p.log.tail())
 		}
@@ -183,12 +191,18 @@ func (l *peerLog) tail() string {
 	return string(b)
 }
 
+// givenPorts holds the results of freePort, whose brokers may not be listening yet.
+var givenPorts sync.Map
+
 // freePort returns a free port of 127.0.0.1 below those that the system assigns to clients.
 func freePort(t testing.TB) int {
 	t.Helper()
 	const low, high = 20000, 32768
 	for range 100 {
 		port := low + rand.IntN(high-low)
+		if _, given := givenPorts.LoadOrStore(port, true); given {
+			continue
+		}
 		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
 		if err == nil {
 			l.Close()

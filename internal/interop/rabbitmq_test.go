@@ -32,7 +32,7 @@ func rabbitMQ(version, suite string) broker {
 		name:         "R" + version,
 		product:      rabbit,
 		version:      version + ".",
-		start:        func(t testing.TB) string { return startRabbitMQ(t, suite) },
+		configure:    func(t testing.TB) *server { return debianRabbitMQ(t, suite) },
 		peer:         peer,
 		jmsAddresses: true,
 		declared:     true,
@@ -52,14 +52,39 @@ exec chroot "$0" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin LANG=C.UTF-8 HOME=/va
 	RABBITMQ_LOGS=- RABBITMQ_LOG=warning \
 	/usr/lib/rabbitmq/bin/rabbitmq-server`
 
-func startRabbitMQ(t testing.TB, suite string) string {
+func debianRabbitMQ(t testing.TB, suite string) *server {
 	t.Helper()
 	root := debian(t, suite)
-	port := strconv.Itoa(freePort(t))
-	cmd := isolated("--mount-proc="+filepath.Join(root, "proc"),
-		"sh", "-c", runRabbitMQ, root, port, strconv.Itoa(freePort(t)), strconv.Itoa(freePort(t)))
-	startPeer(t, "RabbitMQ of "+suite, cmd).waitFor(t, " completed with ", time.Minute)
-	return "127.0.0.1:" + port
+	return rabbitServer(t, func(ports ...string) *exec.Cmd {
+		return isolated(append([]string{"--mount-proc=" + filepath.Join(root, "proc"), "sh", "-c", runRabbitMQ, root}, ports...)...)
+	})
+}
+
+// installedRabbitMQ is the rabbitmq-server that .ci/install puts in the cache, or else that of PATH.
+func installedRabbitMQ() broker {
+	b := rabbitMQ("4.2", "")
+	b.configure = func(t testing.TB) *server {
+		dir := t.TempDir()
+		path := filepath.Join(cache(t), "rabbitmq", "bin") + string(os.PathListSeparator) + os.Getenv("PATH")
+		return rabbitServer(t, func(ports ...string) *exec.Cmd {
+			cmd := exec.Command("./rabbitmq.sh", append([]string{dir}, ports...)...)
+			cmd.Env = append(os.Environ(), "PATH="+path)
+			return cmd
+		})
+	}
+	return b
+}
+
+// rabbitServer configures a broker whose command takes the ports of AMQP, distribution and epmd.
+func rabbitServer(t testing.TB, command func(ports ...string) *exec.Cmd) *server {
+	t.Helper()
+	ports := []string{strconv.Itoa(freePort(t)), strconv.Itoa(freePort(t)), strconv.Itoa(freePort(t))}
+	return &server{hostPort: "127.0.0.1:" + ports[0], launch: func(t testing.TB) *peer {
+		t.Helper()
+		p := startPeer(t, rabbit, command(ports...))
+		p.waitFor(t, " completed with ", startLimit)
+		return p
+	}}
 }
 
 // isolated returns a command in new pid and mount namespaces: its background processes and mounts
@@ -177,10 +202,15 @@ func pair(ctx context.Context, session *amqp.Session) (*management, error) {
 
 // declareQueue declares a classic or quorum queue.
 func (m *management) declareQueue(ctx context.Context, name, queueType string) error {
+	return m.declare(ctx, name, map[string]any{"x-queue-type": queueType})
+}
+
+// declare declares a durable queue.
+func (m *management) declare(ctx context.Context, name string, arguments map[string]any) error {
 	verb, to, replyTo := "PUT", "/queues/"+name, "$me"
 	request := &amqp.Message{
 		Properties: &amqp.MessageProperties{MessageID: name, To: &to, Subject: &verb, ReplyTo: &replyTo},
-		Value:      map[string]any{"durable": true, "arguments": map[string]any{"x-queue-type": queueType}},
+		Value:      map[string]any{"durable": true, "arguments": arguments},
 	}
 	if err := m.requests.Send(ctx, request, nil); err != nil {
 		return err

@@ -141,7 +141,7 @@ func (s *site) lineOver(t testing.TB, from node, credit int, wrap func(net.Conn)
 		return nil, err
 	}
 	host, _, _ := net.SplitHostPort(s.hostPort)
-	conn, err := amqp.NewConn(ctx, wrap(tcp), &amqp.ConnOptions{HostName: host, SASLType: amqp.SASLTypeAnonymous()})
+	conn, err := amqp.NewConn(ctx, wrap(tcp), &amqp.ConnOptions{HostName: host, SASLType: s.broker.sasl()})
 	if err != nil {
 		tcp.Close()
 		return nil, err

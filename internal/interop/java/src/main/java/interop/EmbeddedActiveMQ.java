@@ -1,25 +1,50 @@
 package interop;
 
+import java.util.Map;
 import org.apache.activemq.broker.BrokerService;
+import org.apache.activemq.broker.region.policy.PolicyEntry;
+import org.apache.activemq.broker.region.policy.PolicyMap;
+import org.apache.activemq.broker.region.policy.VMPendingQueueMessageStoragePolicy;
 import org.apache.activemq.broker.scheduler.memory.InMemoryJobSchedulerStore;
+import org.apache.activemq.command.ActiveMQQueue;
 
-/** ActiveMQ Classic in memory, with its scheduler, on 127.0.0.1: {@code EmbeddedActiveMQ PORT}. */
+/** ActiveMQ Classic on 127.0.0.1: {@code EmbeddedActiveMQ PORT [defaults] [data=DIR] [openwire=PORT]}. */
 public final class EmbeddedActiveMQ {
     private EmbeddedActiveMQ() {}
 
     public static void main(String[] args) throws Exception {
         int port = UntilClosed.port(args);
+        Map<String, String> options = Options.of(args, "defaults", "data", "openwire");
         BrokerService broker = new BrokerService();
-        broker.setPersistent(false);
+        broker.setPersistent(options.containsKey("data"));
+        if (broker.isPersistent()) {
+            broker.setDataDirectory(options.get("data"));
+        }
         broker.setUseJmx(false);
         broker.setUseShutdownHook(false);
         broker.getSystemUsage().getMemoryUsage().setLimit(64 << 20);
-        // Delays need the scheduler, which writes to disk unless it has a store.
-        broker.setSchedulerSupport(true);
-        broker.setJobSchedulerStore(new InMemoryJobSchedulerStore());
-        // The jms transformer converts every AMQP message to JMS and back, like a broker whose
-        // consumers use several protocols.
-        broker.addConnector("amqp://127.0.0.1:" + port + "?transport.transformer=jms");
+        PolicyEntry small = new PolicyEntry();
+        small.setMemoryLimit(100_000);
+        small.setPendingQueuePolicy(new VMPendingQueueMessageStoragePolicy());
+        PolicyMap policies = new PolicyMap();
+        policies.put(new ActiveMQQueue("block.>"), small);
+        broker.setDestinationPolicy(policies);
+
+        String connector = "amqp://127.0.0.1:" + port;
+        if (!options.containsKey("defaults")) {
+            // Delays need the scheduler, which writes to disk unless it has a store.
+            broker.setSchedulerSupport(true);
+            if (!broker.isPersistent()) {
+                broker.setJobSchedulerStore(new InMemoryJobSchedulerStore());
+            }
+            // The jms transformer converts every AMQP message to JMS and back, like a broker whose
+            // consumers use several protocols.
+            connector += "?transport.transformer=jms";
+        }
+        broker.addConnector(connector);
+        if (options.containsKey("openwire")) {
+            broker.addConnector("tcp://127.0.0.1:" + options.get("openwire"));
+        }
         broker.start();
         broker.waitUntilStarted();
 

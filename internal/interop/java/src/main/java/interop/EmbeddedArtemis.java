@@ -1,49 +1,81 @@
 package interop;
 
+import java.io.File;
 import java.util.Map;
+import java.util.Set;
 import org.apache.activemq.artemis.api.core.QueueConfiguration;
 import org.apache.activemq.artemis.api.core.RoutingType;
 import org.apache.activemq.artemis.api.core.SimpleString;
 import org.apache.activemq.artemis.core.config.Configuration;
 import org.apache.activemq.artemis.core.config.CoreAddressConfiguration;
 import org.apache.activemq.artemis.core.config.impl.ConfigurationImpl;
+import org.apache.activemq.artemis.core.security.CheckType;
+import org.apache.activemq.artemis.core.security.Role;
 import org.apache.activemq.artemis.core.server.ActiveMQServer;
 import org.apache.activemq.artemis.core.server.ActiveMQServers;
+import org.apache.activemq.artemis.core.server.JournalType;
 import org.apache.activemq.artemis.core.settings.impl.AddressFullMessagePolicy;
 import org.apache.activemq.artemis.core.settings.impl.AddressSettings;
+import org.apache.activemq.artemis.spi.core.security.ActiveMQSecurityManager;
 
 /**
- * ActiveMQ Artemis in memory, on 127.0.0.1: {@code EmbeddedArtemis PORT}. AMQP clients see the settings of
- * {@code artemis create --allow-anonymous --disable-persistence --no-web}.
+ * ActiveMQ Artemis on 127.0.0.1: {@code EmbeddedArtemis PORT [data=DIR] [login=USER:PASSWORD]}. Clients see the settings of
+ * {@code artemis create}, except on addresses that begin with "block.", "fail." or "missing.".
  */
 public final class EmbeddedArtemis {
     private EmbeddedArtemis() {}
 
     public static void main(String[] args) throws Exception {
         int port = UntilClosed.port(args);
+        Map<String, String> options = Options.of(args, "data", "login");
         Configuration configuration = new ConfigurationImpl()
                 .setName("interop")
-                .setPersistenceEnabled(false)
-                .setSecurityEnabled(false)
+                .setJournalType(JournalType.NIO)
+                .setMaxDiskUsage(-1)
+                .setSecurityEnabled(options.containsKey("login"))
                 .setJMXManagementEnabled(false)
-                .addAcceptorConfiguration("artemis", "tcp://127.0.0.1:" + port + "?protocols=AMQP"
+                .addAcceptorConfiguration("artemis", "tcp://127.0.0.1:" + port + "?protocols=AMQP,CORE"
                         + ";amqpCredits=1000;amqpLowCredits=300;amqpMinLargeMessageSize=102400"
                         + ";amqpDuplicateDetection=true")
-                .setAddressSettings(Map.of("#", new AddressSettings()
+                .addAddressSetting("#", new AddressSettings()
                         .setDeadLetterAddress(SimpleString.of("DLQ"))
                         .setExpiryAddress(SimpleString.of("ExpiryQueue"))
                         .setAddressFullMessagePolicy(AddressFullMessagePolicy.PAGE)
                         .setAutoCreateQueues(true)
                         .setAutoCreateAddresses(true)
                         .setAutoDeleteQueues(false)
-                        .setAutoDeleteAddresses(false)))
+                        .setAutoDeleteAddresses(false))
+                .addAddressSetting("block.#", small(AddressFullMessagePolicy.BLOCK))
+                .addAddressSetting("fail.#", small(AddressFullMessagePolicy.FAIL))
+                .addAddressSetting("missing.#", new AddressSettings().setAutoCreateQueues(false).setAutoCreateAddresses(false))
                 .addAddressConfiguration(queue("DLQ"))
                 .addAddressConfiguration(queue("ExpiryQueue"));
-        ActiveMQServer server = ActiveMQServers.newActiveMQServer(configuration, false);
+        boolean persistent = options.containsKey("data");
+        if (persistent) {
+            configuration.setBrokerInstance(new File(options.get("data")));
+        }
+        ActiveMQServer server = ActiveMQServers.newActiveMQServer(configuration, null, new OneUser(options.get("login")), persistent);
         server.start();
 
         UntilClosed.ready(port);
         System.exit(0);
+    }
+
+    private static AddressSettings small(AddressFullMessagePolicy whenFull) {
+        return new AddressSettings().setMaxSizeBytes(100_000).setPageSizeBytes(10_000).setAddressFullMessagePolicy(whenFull);
+    }
+
+    /** Lets one user do everything. */
+    private record OneUser(String login) implements ActiveMQSecurityManager {
+        @Override
+        public boolean validateUser(String user, String password) {
+            return (user + ":" + password).equals(login);
+        }
+
+        @Override
+        public boolean validateUserAndRole(String user, String password, Set<Role> roles, CheckType check) {
+            return validateUser(user, password);
+        }
     }
 
     private static CoreAddressConfiguration queue(String name) {

@@ -5,17 +5,22 @@ import java.util.Map;
 import org.apache.qpid.server.SystemLauncher;
 
 /**
- * Qpid Broker-J in memory, on 127.0.0.1: {@code EmbeddedBrokerJ PORT}. broker-j-virtualhost.json defines the queues that it
- * creates on demand.
+ * Qpid Broker-J on 127.0.0.1: {@code EmbeddedBrokerJ PORT [data=DIR]}. broker-j-virtualhost.json defines the queues that it
+ * creates on demand in memory, and broker-j-installed.json those with a data directory.
  */
 public final class EmbeddedBrokerJ {
     private EmbeddedBrokerJ() {}
 
     public static void main(String[] args) throws Exception {
         int port = UntilClosed.port(args);
+        String data = Options.of(args, "data").get("data");
         // For ${...} in the configuration.
         System.setProperty("interop.port", args[0]);
-        URL configuration = EmbeddedBrokerJ.class.getResource("broker-j.json");
+        if (data != null) {
+            System.setProperty("qpid.work_dir", data);
+            System.setProperty("derby.system.home", data);
+        }
+        URL configuration = EmbeddedBrokerJ.class.getResource(data == null ? "broker-j.json" : "broker-j-persistent.json");
         new SystemLauncher().startup(Map.of(
                 "type", "Memory",
                 "initialConfigurationLocation", configuration.toExternalForm(),

@@ -1,0 +1,96 @@
+//go:build interop
+
+package interop
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/require"
+)
+
+// installed returns the brokers as users have them. All keep persistent messages on disk.
+func installed() []broker {
+	return []broker{installedActiveMQ(), installedBrokerJ(), installedArtemis(), installedRabbitMQ()}
+}
+
+// installedActiveMQ has the default settings: KahaDB, the native transformer and no scheduler.
+func installedActiveMQ() broker {
+	b := activeMQ()
+	b.name = "AMQ-installed"
+	b.configure = func(t testing.TB) *server { return embeddedActiveMQ(t, "defaults", "data="+t.TempDir()) }
+	return b
+}
+
+// installedBrokerJ creates only queues with a prefix, which stand for those of an administrator.
+func installedBrokerJ() broker {
+	b := brokerJ()
+	b.name, b.queuePrefix, b.onlyMode = "BJ-installed", "declared.", amqpjms.ModeUnset
+	b.configure = func(t testing.TB) *server { return embedded(t, "EmbeddedBrokerJ", "data="+t.TempDir()) }
+	return b
+}
+
+// installedArtemis requires a password.
+func installedArtemis() broker {
+	const user, password = "interop", "secret"
+	b := artemis()
+	b.name, b.user, b.password = "ART-installed", user, password
+	b.configure = func(t testing.TB) *server {
+		return embedded(t, "EmbeddedArtemis", "data="+t.TempDir(), "login="+user+":"+password)
+	}
+	return b
+}
+
+func (b broker) sasl() amqp.SASLType {
+	if b.user == "" {
+		return amqp.SASLTypeAnonymous()
+	}
+	return amqp.SASLTypePlain(b.user, b.password)
+}
+
+// withDeadLetters returns a queue of an installed broker, and the queue that takes its dead letters.
+// Only on RabbitMQ does queueType matter, and does each queue have a dead-letter queue of its own.
+func (c *client) withDeadLetters(t testing.TB, name, queueType string) (q, dead node) {
+	t.Helper()
+	existing := func(name string) node {
+		return c.broker.node(t, "queue", amqpjms.Destination{Kind: amqpjms.Queue, Name: name})
+	}
+	switch c.broker.product {
+	case rabbit:
+		dead = c.queue(t, name+".dead")
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		require.NoError(t, c.management.declare(ctx, name, map[string]any{
+			"x-queue-type": queueType, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": dead.destination.Name,
+		}))
+		return existing(name), dead
+	case activeMQ().product:
+		return c.queue(t, name), existing("ActiveMQ.DLQ")
+	case brokerJ().product:
+		name = "limited." + name
+	}
+	return c.queue(t, name), existing("DLQ")
+}
+
+// A message sent with a Producer's defaults survives a crash of the broker.
+func TestRestart(t *testing.T) {
+	for _, b := range installed() {
+		t.Run(b.name, func(t *testing.T) {
+			t.Parallel()
+			s := b.own(t)
+			c := b.dial(t, s.hostPort)
+			q, _ := c.withDeadLetters(t, "restart", "quorum")
+			if b.product == rabbit {
+				time.Sleep(quorumQueueSaved)
+			}
+			c.send(t, c.producer(q), text("kept"))
+			s.restart(t)
+			got, err := b.dial(t, s.hostPort).receive(t, q).view.Text()
+			require.NoError(t, err)
+			require.Equal(t, "kept", got.Or(""))
+		})
+	}
+}
