@@ -2,6 +2,7 @@ package amqpjms
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -105,8 +106,9 @@ func kindOfCapability(capabilities []string) DestinationKind {
 // the link names of shared consumers unique [amqp 2.6.1]: it numbers a connection's consumers of one
 // subscription from 1, separately for durable and volatile ones.
 //
-// The error is a *[ValueError] for consumers that JMS forbids or the peer does not support (see
-// [Peer]), or that of [ParseSelector]. The caller must refuse a second consumer of an unshared
+// The error is a *[ValueError] for consumers that JMS forbids or the peer does not support
+// ([ErrUnsupported]), or without AnySelector that of [ParseSelector]. [Consumer.Check] finds mistakes
+// that Link accepts. The caller must refuse a second consumer of an unshared
 // durable subscription, an unshared and a shared durable one of the same name, another topic or
 // selector for a shared subscription in use, and temporary destinations of other connections.
 func (c Consumer) Link(k int) (Link, error) {
@@ -171,6 +173,9 @@ func (c Consumer) checkLink() error {
 	refuse := func(what, why string) error {
 		return &ValueError{What: what, Value: c.Destination.String(), Err: errors.New(why)}
 	}
+	unsupported := func(what, why string) error {
+		return &ValueError{What: what, Value: c.Destination.String(), Err: ErrUnsupported.because(why)}
+	}
 	named := c.Durable || c.Shared
 	switch {
 	case c.Destination.IsZero():
@@ -188,20 +193,32 @@ func (c Consumer) checkLink() error {
 	case !named && c.Subscription != "":
 		return refuse("subscription "+quote(c.Subscription), "neither durable nor shared (Consumer.Durable, Consumer.Shared)")
 	case c.Peer.lacks(kind) != "":
-		return refuse("consumer", c.Peer.lacks(kind))
+		return unsupported("consumer", c.Peer.lacks(kind))
 	case c.Shared && !c.Peer.Shares:
-		return refuse("shared subscription "+quote(c.Subscription), "the peer is not known to share (Peer.Shares)")
+		return unsupported("shared subscription "+quote(c.Subscription), "the peer is not known to share (Peer.Shares)")
 	case c.selects() && !c.Peer.Selects:
-		return refuse("selector "+quote(c.Selector), "the peer is not known to obey selectors (Peer.Selects)")
+		return unsupported("selector "+quote(c.Selector), "the peer is not known to obey selectors (Peer.Selects)")
 	case c.NoLocal && !c.Peer.Selects:
-		return refuse("no-local", "the peer is not known to obey it (Peer.Selects)")
+		return unsupported("no-local", "the peer is not known to obey it (Peer.Selects)")
 	case c.Browse && !c.Peer.Browses:
-		return refuse("browser", "the peer is not known to browse (Peer.Browses)")
+		return unsupported("browser", "the peer is not known to browse (Peer.Browses)")
 	}
-	if _, err := ParseSelector(c.Selector); err != nil {
+	if err := c.checkSelector(); err != nil {
 		return err
 	}
 	return checkText("client id", c.ClientID)
+}
+
+// checkSelector returns an error if the selector must not be sent.
+func (c *Consumer) checkSelector() error {
+	if c.AnySelector {
+		return checkText("selector", c.Selector)
+	}
+	_, err := ParseSelector(c.Selector)
+	if e, ok := err.(*WireError); ok && isText(c.Selector) {
+		e.Err = fmt.Errorf("%w (for a broker's own syntax, set Consumer.AnySelector)", e.Err)
+	}
+	return err
 }
 
 // selects reports whether there is a selector, right or wrong. A blank one is none [jms 3.8.1.1].
@@ -267,14 +284,14 @@ func (c Consumer) UnsubscribeLink() (Link, error) {
 // offers it supports [DelayAbsolute].
 //
 // The error, a *[ValueError], is for a destination without an address at the peer, and for
-// temporary destinations and delays that the peer does not support.
+// temporary destinations and delays that the peer does not support ([ErrUnsupported]).
 func (p Producer) Link() (Link, error) {
 	if _, err := p.delay(); err != nil {
 		return Link{}, err
 	}
 	if p.Destination.isDynamic() {
 		if why := p.Peer.lacks(p.Destination.Kind); why != "" {
-			return Link{}, &ValueError{What: "producer", Value: p.Destination.String(), Err: errors.New(why)}
+			return Link{}, &ValueError{What: "producer", Value: p.Destination.String(), Err: ErrUnsupported.because(why)}
 		}
 		return temporaryLink(p.Destination.Kind), nil
 	}

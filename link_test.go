@@ -715,10 +715,11 @@ func TestConsumerLinkRefuses(t *testing.T) {
 		wantValueError(t, err, row.want)
 		require.Zero(t, got, row.rule)
 	}
+	const hint = " (for a broker's own syntax, set Consumer.AnySelector)"
 	for selector, want := range map[string]string{
-		"a = 1 LIKE 'x'": `amqpjms: selector "a = 1 LIKE 'x'" at byte 4: only a name stands left of LIKE`,
+		"a = 1 LIKE 'x'": `amqpjms: selector "a = 1 LIKE 'x'" at byte 4: only a name stands left of LIKE` + hint,
 		"a\xff":          `amqpjms: selector "a\xff" at byte 1: invalid UTF-8`,
-		"\u00a0":         `amqpjms: selector "\u00a0" at byte 0: unexpected "\u00a0"`,
+		"\u00a0":         `amqpjms: selector "\u00a0" at byte 0: unexpected "\u00a0"` + hint,
 	} {
 		got, err := Consumer{Peer: able, Destination: topic, Selector: selector}.Link(1)
 		wantWireError(t, err, want)

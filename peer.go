@@ -100,9 +100,9 @@ func (f DelayForm) unfit(timestamp bool, peerField, timestampField string) error
 	case f.written():
 		return nil
 	case f == DelayNone:
-		return fmt.Errorf("the peer cannot delay (%s)", peerField)
+		return ErrUnsupported.mark(fmt.Errorf("the peer cannot delay (%s)", peerField))
 	case f == DelayUnset:
-		return fmt.Errorf("the peer's form of delay is not set (%s)", peerField)
+		return ErrUnsupported.mark(fmt.Errorf("the peer's form of delay is not set (%s)", peerField))
 	}
 	return fmt.Errorf("invalid form of delay %v (%s)", f, peerField)
 }
@@ -172,7 +172,9 @@ func Artemis() Peer {
 		Topics: true, Shares: true, Selects: true, Browses: true, TemporaryQueues: true, TemporaryTopics: true}
 }
 
-// ActiveMQ returns the peer ActiveMQ Classic (6.2.2 to 6.3.1).
+// ActiveMQ returns the peer ActiveMQ Classic (6.2.2 to 6.3.1). It delays only if the broker has
+// schedulerSupport="true", which is not the default. Otherwise it delivers a delayed message at once,
+// although it offers DELAYED_DELIVERY.
 func ActiveMQ() Peer {
 	return Peer{Product: productActiveMQ, Delay: DelayAbsolute, QueuePrefix: "queue://", TopicPrefix: "topic://", CorrelationIDs: IDFormNoPrefix,
 		Topics: true, Selects: true, Browses: true, TemporaryQueues: true, TemporaryTopics: true}
@@ -186,7 +188,8 @@ func BrokerJ() Peer {
 }
 
 // RabbitMQ returns the peer RabbitMQ 4 (4.0.5 and 4.3.6). Queue q has the address /queues/q; a
-// topic is a routing key of the exchange amq.topic. It cannot delay.
+// topic is a routing key of the exchange amq.topic. It cannot delay. [DetectPeer] adds temporary
+// queues from 4.1 on.
 func RabbitMQ() Peer {
 	return Peer{Product: productRabbitMQ, Delay: DelayNone, QueuePrefix: "/queues/", TopicPrefix: "/exchanges/amq.topic/", PercentEncoded: true}
 }
@@ -206,18 +209,25 @@ func ServiceBus() Peer {
 // capabilityDelayedDelivery is offered by connections and links that delay (AMQ-8320).
 const capabilityDelayedDelivery = "DELAYED_DELIVERY"
 
+// capabilitySharedSubs is offered by connections and links that share subscriptions.
+const capabilitySharedSubs = "SHARED-SUBS"
+
 // DetectPeer returns the Peer for the properties of a connection, from go-amqp's Conn.Properties,
 // and reports whether product and version are known. It knows ActiveMQ Artemis, ActiveMQ Classic,
 // Qpid Broker-J, and RabbitMQ 3 and 4; use [ServiceBus] for Azure Service Bus.
 //
 // If available, pass the offered capabilities of the connection or link: DELAYED_DELIVERY sets the
-// form of delay to [DelayAbsolute]. The properties queue-prefix and topic-prefix set the prefixes.
+// form of delay to [DelayAbsolute], and SHARED-SUBS sets Topics and Shares. The properties
+// queue-prefix and topic-prefix set the prefixes, also for an unknown product.
 func DetectPeer(properties map[string]any, capabilities ...string) (Peer, bool) {
 	product, _ := properties["product"].(string)
 	version, _ := properties["version"].(string)
 	p, known := peerOf(strings.ToLower(product), version)
 	if slices.Contains(capabilities, capabilityDelayedDelivery) {
 		p.Delay = DelayAbsolute
+	}
+	if slices.Contains(capabilities, capabilitySharedSubs) {
+		p.Topics, p.Shares = true, true // only topics have subscriptions
 	}
 	if prefix, ok := properties["queue-prefix"].(string); ok {
 		p.QueuePrefix = prefix
@@ -244,7 +254,7 @@ func peerOf(product, version string) (p Peer, known bool) {
 		case "4":
 			p := RabbitMQ()
 			minor, _, _ = strings.Cut(minor, ".")
-			if n, err := strconv.Atoi(minor); err == nil && n >= 3 { // accepted by 4.3, refused by 4.0
+			if n, err := strconv.Atoi(minor); err == nil && n >= 1 { // dynamic nodes came with 4.1
 				p.TemporaryQueues = true
 			}
 			return p, true
@@ -258,24 +268,28 @@ func peerOf(product, version string) (p Peer, known bool) {
 // ids differently from JMS.
 //
 // The error, a *[ValueError], is for the zero ID, for a peer that is not known to support
-// selectors, and for an id without a known spelling; see [IDForm].
+// selectors, and for an id without a known spelling; see [IDForm]. The last two match
+// [ErrUnsupported].
 func (p Peer) ReplySelector(id ID) (string, error) {
 	refuse := func(why string) error {
 		return &ValueError{What: "id", Value: quote(id.String()), Err: errors.New(why)}
+	}
+	unsupported := func(why string) error {
+		return &ValueError{What: "id", Value: quote(id.String()), Err: ErrUnsupported.because(why)}
 	}
 	var text string
 	switch {
 	case id.IsZero():
 		return "", refuse("want the id of a request")
 	case !p.Selects:
-		return "", refuse("the peer is not known to obey selectors (Peer.Selects)")
+		return "", unsupported("the peer is not known to obey selectors (Peer.Selects)")
 	case p.CorrelationIDs == IDFormUnset:
 		if id.kind != idString || markedAnyhow(id.text) {
-			return "", refuse("the peer's spelling of such an id is not set (Peer.CorrelationIDs)")
+			return "", unsupported("the peer's spelling of such an id is not set (Peer.CorrelationIDs)")
 		}
 		text = id.text
 	case id.kind == idBinary && p.CorrelationIDs != IDFormNoPrefix:
-		return "", refuse("the peer's selectors have no spelling of a binary")
+		return "", unsupported("the peer's selectors have no spelling of a binary")
 	case p.CorrelationIDs == IDFormJMS:
 		text = id.JMSCorrelationID()
 	case p.CorrelationIDs == IDFormNoPrefix && id.kind == idString:

@@ -34,6 +34,10 @@ type Consumer struct {
 	NoLocal      bool   // excludes messages sent on the same connection
 	Browse       bool   // reads a queue without removing messages
 	PreSettled   bool   // the peer settles messages when it sends them
+
+	// AnySelector passes Selector to the peer without parsing it, for a broker's extensions of JMS's
+	// syntax. It must still be UTF-8.
+	AnySelector bool `json:",omitzero"`
 }
 
 // View returns m as JMS reads it. received is the time of receipt, for [View.Expiration]. A
@@ -797,7 +801,8 @@ type Answer struct {
 // Answer returns what a reply needs, for programs with their own message type; [View.Reply] creates
 // the reply. The destination has the unchanged reply-to address, converted only if the consumer's
 // Peer would not accept it. A missing or malformed reply-to, and a malformed id or
-// reply-to-group-id, are errors, of type *[ValueError] or *[WireError].
+// reply-to-group-id, are errors, of type *[ValueError] or *[WireError]. A missing reply-to matches
+// [ErrNoReplyTo].
 func (v View) Answer(c Correlation) (a Answer, err error) {
 	replyTo, err := v.text(FieldReplyTo)
 	if err != nil {
@@ -805,7 +810,7 @@ func (v View) Answer(c Correlation) (a Answer, err error) {
 	}
 	address := replyTo.Or("")
 	if address == "" {
-		return Answer{}, &ValueError{What: "reply-to", Value: "none", Err: errors.New("the message does not ask for a reply")}
+		return Answer{}, &ValueError{What: "reply-to", Value: "none", Err: ErrNoReplyTo.because("the message does not ask for a reply")}
 	}
 	if a.Destination, err = v.destination(address, AnnotationReplyTo, annotationReplyType); err != nil {
 		return Answer{}, err

@@ -469,18 +469,22 @@ func (p *parser) name(text string) int32 {
 // Conditions returns the conditions that AND, OR and NOT join, from left to right.
 func (e *Expr) Conditions() []string {
 	var texts []string
-	var add func(*node)
-	add = func(n *node) {
-		if n.to > 0 {
-			texts = append(texts, e.text[n.from:n.to])
-			return
-		}
-		for n := n.first; n != nil; n = n.next {
-			add(n)
-		}
-	}
-	if e.root != nil {
-		add(e.root)
+	for _, n := range appendConditions(nil, e.root) {
+		texts = append(texts, e.text[n.from:n.to])
 	}
 	return texts
+}
+
+// appendConditions appends the conditions of n, which can be nil.
+func appendConditions(dst []*node, n *node) []*node {
+	switch {
+	case n == nil:
+		return dst
+	case n.to > 0:
+		return append(dst, n)
+	}
+	for n := n.first; n != nil; n = n.next {
+		dst = appendConditions(dst, n)
+	}
+	return dst
 }

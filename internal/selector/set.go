@@ -2,20 +2,20 @@ package selector
 
 // A set holds the strings of IN.
 type set struct {
-	few  []string
+	list []string
 	many map[string]struct{}
 }
 
 func newSet(list []string) *set {
 	const few = 4
 	if len(list) <= few {
-		return &set{few: list}
+		return &set{list: list}
 	}
 	m := make(map[string]struct{}, len(list))
 	for _, s := range list {
 		m[s] = struct{}{}
 	}
-	return &set{many: m}
+	return &set{list: list, many: m}
 }
 
 func (s *set) has(text string) bool {
@@ -23,7 +23,7 @@ func (s *set) has(text string) bool {
 		_, ok := s.many[text]
 		return ok
 	}
-	for _, x := range s.few {
+	for _, x := range s.list {
 		if text == x {
 			return true
 		}

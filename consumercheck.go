@@ -1,0 +1,180 @@
+package amqpjms
+
+import (
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/amqpjms/amqpjms/internal/selector"
+)
+
+// whoJMSSpec is the Who of problems that do not depend on the peer.
+const whoJMSSpec = "JMS"
+
+// Check returns the mistakes that make the consumer receive nothing, or too much, although
+// [Consumer.Link] accepts them. Each problem says what to write instead. Who is the peer's Product,
+// or "JMS" if the peer does not matter. The zero Peer stands for all predefined ones.
+//
+// A selector that [ParseSelector] refuses is a problem too. With AnySelector it is not, and Check
+// looks only at its names and brackets. Check does not repeat Link's other errors. Its cost is linear
+// in the length of the selector.
+func (c Consumer) Check() []Problem {
+	return append(c.sourceProblems(), c.selectorProblems()...)
+}
+
+// products returns the brokers with known defects that the consumer's peer stands for.
+// TestConsumerCheck in internal/interop shows the defects, and that the advice works.
+func (c *Consumer) products() []string {
+	known := []string{productArtemis, productActiveMQ, productBrokerJ}
+	if c.Peer == (Peer{}) {
+		return known
+	}
+	return slices.DeleteFunc(known, func(product string) bool { return product != c.Peer.Product })
+}
+
+// sourceProblems returns the problems that do not depend on the selector.
+func (c *Consumer) sourceProblems() []Problem {
+	address, err := c.Peer.Address(c.Destination)
+	if err == nil && c.Durable && strings.Contains(address, "::") && slices.Contains(c.products(), productArtemis) {
+		return []Problem{{"destination " + quote(address), productArtemis,
+			"a durable consumer only browses a fully qualified queue, so accepted messages return; " +
+				"unset Durable, Shared and Subscription, as the queue itself keeps the messages"}}
+	}
+	return nil
+}
+
+// selectorProblems returns the problems of the selector, each once.
+func (c *Consumer) selectorProblems() []Problem {
+	if err := c.checkSelector(); err != nil {
+		return []Problem{{"selector", whoJMSSpec, plainError(err)}}
+	}
+	var found checker
+	add := func(who, part, what string) {
+		if what != "" {
+			found.add("selector", who, quote(part)+" "+what)
+		}
+	}
+	products, outline := c.products(), selector.OutlineOf(c.Selector)
+	for _, name := range outline.Names {
+		add(whoJMSSpec, name, invisibleInName(name))
+		for _, product := range products {
+			add(product, name, c.nullName(product, name, outline.Names))
+		}
+	}
+	if expr, err := selector.Parse(c.Selector); err == nil {
+		for _, x := range expr.Comparisons() {
+			add(whoJMSSpec, x.Text, c.neverEqual(x))
+			for _, product := range products {
+				add(product, x.Text, misboundNot(product, x))
+			}
+		}
+	}
+	// Artemis appends an AND to the text. Link must not add the brackets itself, because a changed
+	// selector empties a durable subscription.
+	if c.NoLocal && outline.Or && slices.Contains(products, productArtemis) {
+		add(productArtemis, c.Selector, "lets the connection's own messages through, as NoLocal applies only after the last OR; "+
+			"put it in brackets: "+quote("("+c.Selector+")"))
+	}
+	return found.problems
+}
+
+// invisibleInName describes a name with characters that Java allows but nobody sees, or returns "".
+func invisibleInName(name string) string {
+	visible := strings.Map(func(r rune) rune {
+		if unicode.In(r, unicode.Cc, unicode.Cf, unicode.Variation_Selector, unicode.Other_Default_Ignorable_Code_Point) {
+			return -1
+		}
+		return r
+	}, name)
+	if visible == name {
+		return ""
+	}
+	return "has an invisible character; write " + quote(visible)
+}
+
+// nullName describes a field that a product's selectors cannot see, or returns "". A selector whose
+// names include the product's own for that field already allows for it.
+func (c *Consumer) nullName(product, name string, names []string) string {
+	const useProperty = "is null whatever the message's field holds; have the sender copy it to an application property, and select on that"
+	inSubscription := func(own, note string) string {
+		if product != productArtemis || !c.Destination.Kind.IsTopic() || slices.Contains(names, own) {
+			return ""
+		}
+		return "is null in a subscription; write " + own + note
+	}
+	switch name {
+	case "JMSPriority":
+		return inSubscription("AMQPriority", "")
+	case "JMSDeliveryMode":
+		return inSubscription("AMQDurable", ", which is 'DURABLE' or 'NON_DURABLE'")
+	case "JMSTimestamp":
+		return inSubscription("AMQTimestamp", "")
+	case "JMSMessageID":
+		return inSubscription("AMQUserID", "")
+	case "JMSExpiration":
+		return inSubscription("AMQExpiration", "")
+	case "JMS_AMQP_CONTENT_TYPE", "JMS_AMQP_CONTENT_ENCODING", "JMS_AMQP_REPLY_TO_GROUP_ID":
+		return useProperty
+	case "JMSXGroupID", "JMSXGroupSeq", "JMSXUserID":
+		if product == productBrokerJ {
+			return useProperty
+		}
+	case "JMSXDeliveryCount":
+		if product != productActiveMQ {
+			return "is null; read View.DeliveryCount of the received message instead"
+		}
+	}
+	return ""
+}
+
+// neverEqual describes a comparison whose sides match in no message [jms 3.8.1.1], or returns "".
+func (c *Consumer) neverEqual(x selector.Comparison) string {
+	a := x.Operands[0]
+	for _, b := range x.Operands[1:] {
+		if a.Type == "" || b.Type == "" {
+			continue
+		}
+		switch hyphenated := a.Hyphenated + b.Hyphenated; {
+		case c.wrongMode(a, b) || c.wrongMode(b, a):
+			return "has a value that JMSDeliveryMode never has; write 'PERSISTENT' or 'NON_PERSISTENT'"
+		case a.Type == b.Type:
+		case hyphenated != "":
+			return "is a subtraction, as a name cannot have a hyphen; " + c.hyphenAdvice(hyphenated)
+		default:
+			return "compares " + a.Type + " with " + b.Type + ", which never match; write strings in single quotes and numbers without"
+		}
+	}
+	return ""
+}
+
+// wrongMode reports whether field is JMSDeliveryMode, and value is not one of its values [jms 3.8.1.3].
+func (c *Consumer) wrongMode(field, value selector.Operand) bool {
+	if field.Name.Field != selector.JMSDeliveryMode {
+		return false
+	}
+	switch value.Literal {
+	case Persistent.String(), NonPersistent.String():
+		return false
+	case "DURABLE", "NON_DURABLE":
+		return c.Peer.Product != productArtemis
+	}
+	return value.IsLiteral || value.Type != field.Type
+}
+
+// hyphenAdvice says how to select on a property with a hyphen in its name.
+func (c *Consumer) hyphenAdvice(name string) string {
+	if c.Peer.Product == productArtemis || c.Peer.Product == productBrokerJ {
+		return "write " + quote(name) + " with the double quotes, and set Consumer.AnySelector"
+	}
+	return "have the sender name the property " + quote(strings.ReplaceAll(name, "-", "_"))
+}
+
+// misboundNot describes a NOT that a product applies to the left operand alone, or returns "". For two
+// booleans the result is the same.
+func misboundNot(product string, x selector.Comparison) string {
+	booleans := len(x.Operands) == 2 && x.Operands[0].MayBeBoolean() && x.Operands[1].MayBeBoolean()
+	if !x.BareNot || booleans || product == productBrokerJ {
+		return ""
+	}
+	return "follows a NOT, which applies only to its left side; write " + quote("NOT ("+x.Text+")")
+}
