@@ -264,6 +264,9 @@ const upperHex = "0123456789ABCDEF"
 // matching prefix decides, then fallback, and then it is a queue. The name has no prefix and is
 // percent-decoded if the peer encodes names. [Peer.Address] converts it back, or returns an error
 // if the address is empty or not valid UTF-8.
+//
+// At ActiveMQ Classic the prefix overrides the kind, which that broker leaves as it was when it
+// moves a message, as from a virtual topic to a queue. Elsewhere the kind decides, as in Qpid JMS.
 func (p Peer) Destination(address string, kind, fallback DestinationKind) Destination {
 	return p.destination(address, kind, fallback)
 }
@@ -271,6 +274,11 @@ func (p Peer) Destination(address string, kind, fallback DestinationKind) Destin
 func (p *Peer) destination(address string, kind, fallback DestinationKind) Destination {
 	if !kind.valid() {
 		kind = p.kindOfPrefix(address)
+	} else if p.Product == productActiveMQ {
+		// A prefix does not tell whether a destination is temporary.
+		if k := p.kindOfPrefix(address); k.valid() && k.IsTopic() != kind.IsTopic() {
+			kind = k
+		}
 	}
 	if !kind.valid() {
 		kind = fallback
