@@ -80,7 +80,8 @@ type JavaObject []byte
 // Others use [View.Text], [Editor.SetText] and the like. The zero Body has no section.
 //
 // Values have the types that go-amqp decodes, or are a [Described]. Results can share memory with
-// the Body. Methods do not change it and are safe for concurrent use.
+// the Body. Methods do not change it and are safe for concurrent use. The error for another kind of
+// message matches [ErrWrongKind].
 type Body struct {
 	Annotation      any    // x-opt-jms-msg-type
 	ContentType     string // "" if absent
@@ -346,7 +347,12 @@ func (b Body) readByContentType() bool {
 	return c.textual() && (errors.Is(err, errUnknownCharset) || err == nil && cs != charset.UTF8 && cs != charset.ASCII)
 }
 
-// wrong returns an error for a body of the wrong kind or content.
+// wrongKind returns an error for a body of another kind than the caller asks for.
+func (b Body) wrongKind(why string) error {
+	return &ValueError{What: "body", Value: b.String(), Err: ErrWrongKind.because(why)}
+}
+
+// wrong returns an error for a body with the wrong content.
 func (b Body) wrong(why string) error {
 	return &ValueError{What: "body", Value: b.String(), Err: errors.New(why)}
 }
@@ -359,7 +365,7 @@ func (b Body) contradicts() error {
 // expect returns an error if the message has another kind.
 func (b Body) expect(kind MessageKind) error {
 	if k := b.Kind(); k != kind {
-		return b.wrong("got " + k.String() + ", want " + kind.String())
+		return b.wrongKind("got " + k.String() + ", want " + kind.String())
 	}
 	return nil
 }
@@ -582,7 +588,7 @@ func (b Body) Payload() ([]byte, error) {
 	case kind == BytesMessage:
 		return b.Bytes()
 	}
-	return nil, b.wrong("holds no bytes")
+	return nil, b.wrongKind("holds no bytes")
 }
 
 // check returns an error if the body contradicts its kind.

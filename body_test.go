@@ -887,3 +887,14 @@ func TestRawKindLooksNotInside(t *testing.T) {
 	// Check reads the content.
 	require.Contains(t, Check(encoded(t, `00 53 77 c1 02 02 40`), Peer{}), Problem{"body", "AMQP 1.0", "body at byte 5: count too large for 1 bytes: unexpected EOF"})
 }
+
+func TestWrongKindMatchesItsReason(t *testing.T) {
+	_, err := BytesBody(nil).Text()
+	require.ErrorIs(t, err, ErrWrongKind)
+	require.IsType(t, &ValueError{}, err)
+	_, err = Body{Value: int32(1)}.Payload()
+	require.ErrorIs(t, err, ErrWrongKind)
+	_, err = Body{Annotation: int8(TextMessage), Value: int32(1)}.Text()
+	require.Error(t, err)
+	require.NotErrorIs(t, err, ErrWrongKind, "a malformed body of the right kind")
+}
