@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/charset"
@@ -51,8 +52,9 @@ func CheckMessage(m *amqp.Message, p Peer) ([]Problem, error) {
 // program would misread, reject or ignore, and what violates AMQP. It uses the fields of p, and the
 // known defects of its Product. The zero Peer stands for all predefined ones.
 //
-// Each problem was observed with the versions that [Artemis] and the others name; there can be
-// more. Check lists each once. Its time and memory grow with the size of the message.
+// Each problem was observed with the versions that [Artemis] and the others name, or is in a peer's
+// source or documentation; there can be more. Check lists each once.
+// Its time and memory grow with the size of the message.
 func Check(msg []byte, p Peer) []Problem {
 	c := checker{peers: []Peer{p}}
 	if p == (Peer{}) {
@@ -66,8 +68,10 @@ func Check(msg []byte, p Peer) []Problem {
 	c.annotations()
 	c.properties()
 	c.applicationProperties()
+	c.brokerProperties()
 	c.body()
 	c.limits()
+	c.quotas()
 	return c.problems
 }
 
@@ -119,7 +123,7 @@ func (c *checker) header() {
 	const in = "header"
 	if h.Mode == ModeUnset {
 		// live: no header: Go to JMS
-		c.defect(in, productRabbitMQ, "durable is unset: 4.0 reads true, 4.3 false")
+		c.defect(in, productRabbitMQ, "durable is unset: read as true before 4.2, false since")
 	}
 	if h.Priority.Or(0) > 9 {
 		// qpid-jms-receive: header-priority-255
@@ -585,7 +589,7 @@ func (c *checker) applicationProperties() {
 	seen := keys{}
 	for range n {
 		key, t := RawValue(r.Value()), r.Next()
-		r.Skip()
+		size := len(r.Value())
 		if r.Err() != nil {
 			break
 		}
@@ -601,7 +605,7 @@ func (c *checker) applicationProperties() {
 			continue
 		}
 		c.key(seen, name, in, readSectionKeys)
-		c.property("property "+quote(string(name)), string(name), t)
+		c.property("property "+quote(string(name)), string(name), t, size)
 	}
 	r.Leave(outer)
 	if err := r.Err(); err != nil {
@@ -609,7 +613,10 @@ func (c *checker) applicationProperties() {
 	}
 }
 
-func (c *checker) property(in, name string, t wire.Type) {
+func (c *checker) property(in, name string, t wire.Type, size int) {
+	if size > 32<<10 { // see quotas
+		c.defect(in, productServiceBus, "larger than 32 KB: the message is refused")
+	}
 	if CheckPropertyName(name) != nil {
 		// qpid-jms-receive: property-name-with-dash
 		c.add(in, whoJMS, "hidden: the name is not a Java identifier")
@@ -628,6 +635,37 @@ func (c *checker) property(in, name string, t wire.Type) {
 			// qpid-jms-receive: group-jmsxgroupid-as-application-property, property-name-jms-amqp-ttl, property-exists-header-names
 			c.add(in, whoJMS, "ignored: the name is that of a field")
 		}
+	}
+}
+
+// brokerProperties reports the properties that a broker acts on.
+func (c *checker) brokerProperties() {
+	for _, p := range &brokerProperties {
+		if v, _ := c.m.trace(p.name).Raw(); v != nil && v != false {
+			c.defect("property "+quote(p.name), p.product, p.effect)
+		}
+	}
+	for _, p := range &brokerAnnotations {
+		if v, _ := c.m.Annotation(p.name); v != nil {
+			c.defect("annotation "+p.name, p.product, p.effect)
+		}
+	}
+	if err := c.m.traces().checkBytes(); err != nil {
+		// live: TestNative/compressed. The harm is done, whichever peer comes next.
+		c.add("body", productArtemis, errors.Unwrap(err).Error())
+	}
+}
+
+// quotas reports what exceeds the documented quotas of Service Bus. They were not tried.
+func (c *checker) quotas() {
+	for _, field := range [...]PropertiesField{FieldMessageID, FieldGroupID, FieldReplyToGroupID} {
+		v, _ := c.m.Property(field) // malformed ones are already reported
+		if text, _ := v.text(wire.String); utf8.RuneCount(text) > 128 {
+			c.defect(field.String(), productServiceBus, "longer than 128 characters: the message is refused")
+		}
+	}
+	if len(c.m.MessageAnnotations)+len(c.m.Properties)+len(c.m.ApplicationProperties) > 64<<10 {
+		c.defect("message", productServiceBus, "all properties together are larger than 64 KB: the message is refused")
 	}
 }
 

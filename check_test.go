@@ -30,8 +30,8 @@ func TestCheck(t *testing.T) {
 	}{
 		{"nothing", Artemis(), header + kind + body, nil},
 		{"nothing", RabbitMQ(), header + kind + body, nil},
-		{"no header", RabbitMQ(), body, []string{"header: RabbitMQ: durable is unset: 4.0 reads true, 4.3 false"}},
-		{"durable unset", RabbitMQ(), `00 53 70 45` + body, []string{"header: RabbitMQ: durable is unset: 4.0 reads true, 4.3 false"}},
+		{"no header", RabbitMQ(), body, []string{"header: RabbitMQ: durable is unset: read as true before 4.2, false since"}},
+		{"durable unset", RabbitMQ(), `00 53 70 45` + body, []string{"header: RabbitMQ: durable is unset: read as true before 4.2, false since"}},
 		{"nothing", BrokerJ(), header + kind + body, nil},
 		{"priority", Artemis(), `00 53 70 c0 04 02 41 50 0a` + body, []string{"header: Qpid JMS: priority above 9, read as 9"}},
 		{"delivery count", Artemis(), `00 53 70 c0 0a 05 41 40 40 40 70 7fffffff` + body, []string{"header: Qpid JMS: delivery-count from 2^31-1: JMSXDeliveryCount is negative"}},

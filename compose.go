@@ -24,7 +24,7 @@ type Message struct {
 
 	// Properties are written in this order. For the types of values see [Editor.SetProperties]. A
 	// [Value] or [RawValue], for example from [View.ApplicationProperties], is written as received,
-	// whatever its name and type.
+	// whatever its name and type. Stale properties of brokers are left out; see [Stamp.Apply].
 	Properties []Entry
 
 	// More is the number of bytes that the caller appends to the result of Append, to copy a long
@@ -97,7 +97,7 @@ func (e Editor) Append(dst []byte, s Stamp, m *Message) ([]byte, error) {
 	}
 	b := m.appendAnnotations(h.AppendTo(dst), &s, body.Annotation)
 	b = m.appendFields(b, &s, replyTo, &body)
-	if b, err = e.appendProperties(b, &s, m.Properties); err != nil {
+	if b, err = e.appendProperties(b, &s, m.Properties, m.history(&s)); err != nil {
 		return dst, err
 	}
 	if b, err = body.appendSections(b, m.More); err != nil {
@@ -254,8 +254,8 @@ func (m *Message) appendFields(b []byte, s *Stamp, replyTo string, body *Body) [
 	return wire.End(b[:end], start, wire.List, n)
 }
 
-// appendProperties appends the application properties, except those that set fields.
-func (e Editor) appendProperties(b []byte, s *Stamp, properties []Entry) ([]byte, error) {
+// appendProperties appends the application properties, except those that set fields or are stale.
+func (e Editor) appendProperties(b []byte, s *Stamp, properties []Entry, past history) ([]byte, error) {
 	if len(properties) == 0 && s.Peer.Delay != DelayProperty {
 		return b, nil
 	}
@@ -297,8 +297,8 @@ func (e Editor) appendProperties(b []byte, s *Stamp, properties []Entry) ([]byte
 			_, err = appendAny(nil, "property "+quote(p.Name), p.Value, 0) // named
 			return b, err
 		}
-		if producers {
-			b = b[:entry] // only check it: the producer overrides it
+		if producers || past != 0 && past.outdatesProperty(p.Name) {
+			b = b[:entry] // only check it: the producer overrides or removes it
 		} else {
 			n += 2
 		}

@@ -28,7 +28,8 @@ type Producer struct {
 	TimeToLive time.Duration
 
 	// DeliveryDelay counts from the time of send, rounded up to milliseconds. It needs a Peer that
-	// can delay.
+	// can delay. ActiveMQ Classic counts TimeToLive from the end of the delay, so the message
+	// expires later than its Stamp says.
 	DeliveryDelay time.Duration
 
 	NoMessageID bool   // send without a message id

@@ -981,3 +981,15 @@ func TestStampFarTimes(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, int64(math.MaxInt64), s.Timestamp)
 }
+
+func TestRefusedDelayIsUnsupported(t *testing.T) {
+	now := time.Now()
+	for _, p := range []Peer{{}, RabbitMQ()} {
+		_, err := Producer{Peer: p, DeliveryDelay: time.Hour}.Stamp(now, ID{})
+		require.ErrorIs(t, err, ErrUnsupported)
+		require.ErrorIs(t, Stamp{Peer: p, DeliveryDelay: 1}.Apply(new(amqp.Message)), ErrUnsupported)
+	}
+	m := &amqp.Message{Annotations: amqp.Annotations{AnnotationDeliveryTime: now.UnixMilli() + 1}}
+	_, err := Forwarder{To: RabbitMQ()}.Forward(m, now)
+	require.ErrorIs(t, err, ErrUnsupported)
+}

@@ -205,7 +205,7 @@ func ExampleCheckMessage() {
 		fmt.Println(p)
 	}
 	// Output:
-	// header: RabbitMQ: durable is unset: 4.0 reads true, 4.3 false
+	// header: RabbitMQ: durable is unset: read as true before 4.2, false since
 	// annotation x-opt-jms-dest: Qpid JMS: got ubyte, want byte: ignored
 	// message-id: RabbitMQ: ulong: AMQP 0-9-1 clients get it as text
 	// body: RabbitMQ: no section: ends the session (4.0) or the link (4.3)

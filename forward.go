@@ -17,7 +17,9 @@ type Forwarder struct {
 
 	// To is the next peer. A delay is forwarded as an absolute time, even in the past, because a
 	// relative one would start again: in x-opt-scheduled-enqueue-time if that is To's form, or else
-	// in x-opt-delivery-time. If To cannot delay, a delay that is not over is an error.
+	// in x-opt-delivery-time. If To cannot delay, a delay that is not over is an error that
+	// matches [ErrUnsupported]. Unlike a [Producer], a Forwarder passes such a delay to the zero
+	// Peer, which may deliver the message at once.
 	To Peer
 
 	// NodeDefault is the mode of a message whose header has no durable. For [Forwarder.Forward]
@@ -41,7 +43,7 @@ func (f Forwarder) delay(d *delays, now time.Time) (DelayRequest, error) {
 	}
 	if f.To.Delay == DelayNone && !request.Due(now) {
 		return DelayRequest{}, &ValueError{What: "delivery time", Value: strconv.FormatInt(request.Time, 10),
-			Err: fmt.Errorf("requested by %v, not due, and the peer cannot delay (Forwarder.To)", request.Form)}
+			Err: ErrUnsupported.mark(fmt.Errorf("requested by %v, not due, and the peer cannot delay (Forwarder.To)", request.Form))}
 	}
 	request.Form = DelayAbsolute
 	if f.To.Delay == DelayEnqueueTime {
@@ -59,12 +61,13 @@ func (f Forwarder) header(h Header) Header {
 
 // Append appends a copy of an encoded message to dst, as forwarded now. It makes durable explicit
 // ([Header.Explicit]), removes first-acquirer, delivery-count and delivery annotations, and
-// replaces the delay by its end ([Forwarder.To]). The rest keeps its encoding. The ttl does not
-// change; see [Header.LowerTTL].
+// replaces the delay by its end ([Forwarder.To]). Like [Stamp.Apply], it removes stale properties of
+// brokers. The rest keeps its encoding. The ttl does not change; see [Header.LowerTTL].
 //
 // On error, a *[WireError] or *[ValueError], it returns dst unchanged: for a malformed message or
 // delay, a relative delay without a creation-time, and a delay that is not over if the next peer
-// cannot delay. dst must not overlap msg. Without a delay it allocates only to grow dst.
+// cannot delay. dst must not overlap msg. Without a delay or stale properties it allocates only to
+// grow dst.
 func (f Forwarder) Append(dst, msg []byte, now time.Time) ([]byte, error) {
 	var m RawMessage
 	if err := m.Parse(msg); err != nil {
@@ -84,6 +87,7 @@ func (f Forwarder) Append(dst, msg []byte, now time.Time) ([]byte, error) {
 	if byProperty {
 		c.ApplicationProperties = []Entry{{Name: propertyScheduledDelay}}
 	}
+	c.Annotations, c.ApplicationProperties = m.appendStale(c.Annotations, c.ApplicationProperties, &f.To, !delay.Due(now))
 	return c.AppendTo(dst, &m)
 }
 
@@ -123,6 +127,7 @@ func (f Forwarder) Forward(m *amqp.Message, now time.Time) (*amqp.Message, error
 	if byProperty {
 		removeApplicationProperty(out, propertyScheduledDelay)
 	}
+	removeStale(out, &f.To, !delay.Due(now))
 	sections, err := writable(out, true)
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package amqpjms
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -94,7 +95,8 @@ func (e Editor) setBody(m *amqp.Message, b Body, err error) error {
 
 // SetBody sets the body of m to the result of [Body.Outgoing], with b's content-type and
 // content-encoding. If b has neither, the content-type of m stays if it fits: UTF-8 text for a
-// text, a Java object for an object, any other for bytes.
+// text, a Java object for an object, any other for bytes. Artemis's marks of compression go with
+// the body that is replaced.
 func (e Editor) SetBody(m *amqp.Message, b Body) {
 	b = b.Outgoing(e.Peer)
 	had := bodyOf(m)
@@ -105,6 +107,9 @@ func (e Editor) SetBody(m *amqp.Message, b Body) {
 		editProperties(m, func(p *amqp.MessageProperties) {
 			p.ContentType, p.ContentEncoding = nonEmpty(b.ContentType), nonEmpty(b.ContentEncoding)
 		})
+	}
+	if _, marked := m.ApplicationProperties[propertyCompressed]; marked && had.form() != formNone && !slices.EqualFunc(had.Data, b.Data, bytes.Equal) {
+		wasUnpacked.removeFrom(m)
 	}
 	setAnnotation(m, b.Annotation, AnnotationMessageKind)
 	m.Data, m.Sequence, m.Value = b.Data, b.Sequences, b.Value
@@ -484,7 +489,8 @@ func (p Producer) Prepare(m *amqp.Message, now time.Time) (Stamp, error) {
 
 // Apply sets the fields of the stamp in m: a new header, the properties message-id, user-id, to,
 // absolute-expiry-time and creation-time, x-opt-jms-dest, the delay, and the body and kind that
-// [Body.Outgoing] returns. It removes other delays, x-opt-to-type and the delivery tag. Delivery
+// [Body.Outgoing] returns. It removes other delays, x-opt-to-type, the delivery tag, and the stale
+// properties of brokers that docs/java-clients.md lists, such as scheduledJobId. Delivery
 // annotations stay: remove them before resending a received message.
 //
 // The error, a *[ValueError], is for a delay that the peer does not support, and for values that
@@ -528,6 +534,7 @@ func (s Stamp) Apply(m *amqp.Message) error {
 		replaceAnnotation(a, AnnotationMessageKind, body.Annotation)
 	})
 
+	removeStale(m, &s.Peer, s.DeliveryDelay > 0)
 	for name, value := range s.ApplicationProperties() {
 		if value == nil {
 			removeApplicationProperty(m, name)

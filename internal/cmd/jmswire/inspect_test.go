@@ -111,7 +111,7 @@ JMS
   JMSXDeliveryCount         int 1
   body                      bytes, empty
 Problems
-  header                    RabbitMQ: durable is unset: 4.0 reads true, 4.3 false
+  header                    RabbitMQ: durable is unset: read as true before 4.2, false since
   body                      RabbitMQ: no section: ends the session (4.0) or the link (4.3)
 `, out, name)
 	}
@@ -604,7 +604,7 @@ func TestPeers(t *testing.T) {
 	for peer, want := range map[string][]string{
 		"artemis": nil, "activemq": nil, "broker-j": nil,
 		"rabbitmq": {
-			"header RabbitMQ: durable is unset: 4.0 reads true, 4.3 false",
+			"header RabbitMQ: durable is unset: read as true before 4.2, false since",
 			"message-id RabbitMQ: ulong: AMQP 0-9-1 clients get it as text",
 			"body RabbitMQ: no section: ends the session (4.0) or the link (4.3)",
 		},

@@ -1,0 +1,246 @@
+package amqpjms
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/wire"
+)
+
+const (
+	propertyJobID           = "scheduledJobId"
+	propertySchedulerAction = "AMQ_SCHEDULER_ACTION"
+	propertyCompressed      = "_AMQ_LARGE_COMPRESSED"
+	propertyLargeSize       = "_AMQ_LARGE_SIZE"
+)
+
+// A history is a set of things that brokers have done to a message. Each leaves properties behind
+// that are wrong for the next send.
+type history uint8
+
+const (
+	wasDelivered history = 1 << iota
+	wasScheduled         // ActiveMQ Classic has run its schedule
+	wasUnpacked          // the body is not in the form that Artemis's core client gave it
+)
+
+// A brokerProperty is a name by which a broker skips, drops, delays, routes or decodes a message.
+type brokerProperty struct {
+	name       string
+	staleAfter history // 0 if it always stays, as applications set it on purpose
+	product    string
+	effect     string // for Check
+}
+
+// brokerProperties are application properties, and brokerAnnotations message annotations. A comment
+// names the source file that acts on the name. For the plain delays see delayForms.
+var (
+	brokerProperties = [...]brokerProperty{
+		{propertyJobID, wasScheduled, productActiveMQ, "the scheduler skips the message: a delay is ignored"},                         // SchedulerBroker
+		{propertyCompressed, wasUnpacked, productArtemis, "a core consumer throws unless the body is compressed"},                     // ClientConsumerImpl
+		{propertyLargeSize, wasUnpacked, productArtemis, "a core consumer takes it for the size of a large body"},                     // ClientLargeMessageImpl
+		{"JMSXGroupFirstForConsumer", wasDelivered, productArtemis, "the next consumer takes the message for its first of the group"}, // QueueImpl
+		{"_AMQ_DUPL_ID", 0, productArtemis, "the message is accepted and dropped if its address has seen the value"},                  // AMQPMessage
+		{"_AMQ_LVQ_NAME", 0, productArtemis, "a last-value queue drops the waiting message with the same value"},                      // AMQPMessage
+	}
+	brokerAnnotations = [...]brokerProperty{
+		{"x-opt-delivery-repeat", wasScheduled, productActiveMQ, startsSchedule},                        // InboundTransformer
+		{"x-opt-delivery-period", wasScheduled, productActiveMQ, startsSchedule},                        // InboundTransformer
+		{"x-opt-delivery-cron", wasScheduled, productActiveMQ, startsSchedule},                          // InboundTransformer
+		{"x-opt-routing-type", 0, productArtemis, "overrides " + AnnotationDestination + " in routing"}, // AMQPMessage
+		{"x-qpid-not-valid-before", 0, productBrokerJ, "treated as a delivery time"},                    // MessageMetaData_1_0
+		{"x-cc", 0, productRabbitMQ, "each send also routes the message by these keys"},                 // mc_amqp
+	}
+)
+
+const startsSchedule = "each send starts the schedule again"
+
+// outdates reports whether a property is stale in a message with this history.
+func (h history) outdates(p *brokerProperty) bool { return h&p.staleAfter != 0 }
+
+// outdatesProperty is outdates for the name of any application property.
+func (h history) outdatesProperty(name string) bool {
+	for i := range brokerProperties {
+		if p := &brokerProperties[i]; p.name == name {
+			return h.outdates(p)
+		}
+	}
+	return false
+}
+
+// mayBeStale reports whether a message has an application property that can be stale. Few have, and
+// the others need no history.
+func mayBeStale(has func(name string) bool) bool {
+	for i := range brokerProperties {
+		if p := &brokerProperties[i]; p.staleAfter != 0 && has(p.name) {
+			return true
+		}
+	}
+	return false
+}
+
+// traces gives the rules of this file access to a message in any form.
+type traces struct {
+	property func(name string) Value
+	size     func() Opt[int] // of the bytes of a BytesMessage
+}
+
+// history returns the history of a message that goes to a peer, with or without a delay.
+func (t traces) history(to *Peer, delayed bool) history {
+	h := wasDelivered
+	// Classic's job ids are message ids. Other values are the application's, and stay unless they
+	// would cancel a delay. A command to the scheduler names its job on purpose.
+	if job := t.property(propertyJobID); job.Exists() && !t.property(propertySchedulerAction).Exists() {
+		if id, _ := job.Text(); strings.HasPrefix(id.v, idPrefix) || delayed && to.Product == productActiveMQ {
+			h |= wasScheduled
+		}
+	}
+	if !t.damaged() {
+		h |= wasUnpacked
+	}
+	return h
+}
+
+// damaged reports whether a BytesMessage holds other bytes than its sender wrote. Artemis inflates
+// a compressed body for AMQP consumers, but cuts bytes to their compressed length
+// (CoreBytesMessageWrapper). The marks must stay on such a body, as on one that is still compressed:
+// without them it would pass for the original.
+func (t traces) damaged() bool {
+	mark := t.property(propertyCompressed)
+	if !mark.Exists() {
+		return false
+	}
+	if compressed, _ := mark.Bool(); !compressed {
+		return false
+	}
+	size, isBytes := t.size().Get()
+	if !isBytes {
+		return false
+	}
+	written, err := t.property(propertyLargeSize).Long()
+	return err != nil || written != int64(size)
+}
+
+// checkBytes returns an error if the message is damaged.
+func (t traces) checkBytes() error {
+	if !t.damaged() {
+		return nil
+	}
+	return &ValueError{What: "body", Value: "of length " + strconv.Itoa(t.size().v), Err: errors.New(
+		"not the bytes that the sender compressed (" + propertyCompressed + "): turn off compressLargeMessage in Artemis's core client")}
+}
+
+// bytesLen returns the length of a BytesMessage that more bytes continue.
+func (b Body) bytesLen(more int) Opt[int] {
+	if b.Kind() != BytesMessage {
+		return Opt[int]{}
+	}
+	value, _ := b.Value.([]byte)
+	n := len(value) + more
+	for _, data := range b.Data {
+		n += len(data)
+	}
+	return Some(n)
+}
+
+// bytesLen is Body.bytesLen without decoding.
+func (m *RawMessage) bytesLen() Opt[int] {
+	if kind, err := m.kind(); err != nil || kind != BytesMessage {
+		return Opt[int]{}
+	}
+	n := 0
+	for s := range m.BodySections() {
+		data, _ := s.Value.Bytes()
+		n += len(data)
+	}
+	return Some(n)
+}
+
+func tracesOf(m *amqp.Message) traces {
+	return traces{
+		property: func(name string) Value {
+			p, ok := m.ApplicationProperties[name]
+			return applicationProperty(name, p, ok)
+		},
+		size: func() Opt[int] { return bodyOf(m).bytesLen(0) },
+	}
+}
+
+func (m *RawMessage) traces() traces { return traces{m.trace, m.bytesLen} }
+
+// trace returns an application property that is usually absent. Malformed ones count as absent.
+func (m *RawMessage) trace(name string) Value {
+	if !m.mentions(name) {
+		return Value{}
+	}
+	v, _ := m.findNull(m.ApplicationProperties, wire.String, name, false)
+	return rawValueOf("property", name, v)
+}
+
+// mentions reports whether the application properties may have a name, without parsing them.
+func (m *RawMessage) mentions(name string) bool {
+	return bytes.Contains(m.ApplicationProperties, []byte(name))
+}
+
+// history returns the history of a message that is sent with a stamp.
+func (m *Message) history(s *Stamp) history {
+	index := func(name string) int {
+		return slices.IndexFunc(m.Properties, func(p Entry) bool { return p.Name == name })
+	}
+	if !mayBeStale(func(name string) bool { return index(name) >= 0 }) {
+		return 0
+	}
+	return traces{
+		property: func(name string) Value {
+			if i := index(name); i >= 0 {
+				return ValueOf(name, m.Properties[i].Value)
+			}
+			return Value{}
+		},
+		size: func() Opt[int] { return m.Body.bytesLen(m.More) },
+	}.history(&s.Peer, s.DeliveryDelay > 0)
+}
+
+// removeStale removes the stale properties of a message that goes to a peer.
+func removeStale(m *amqp.Message, to *Peer, delayed bool) {
+	if mayBeStale(func(name string) bool { _, ok := m.ApplicationProperties[name]; return ok }) {
+		tracesOf(m).history(to, delayed).removeFrom(m)
+	}
+}
+
+// removeFrom removes the properties that h outdates.
+func (h history) removeFrom(m *amqp.Message) {
+	for _, p := range &brokerProperties {
+		if h.outdates(&p) {
+			removeApplicationProperty(m, p.name)
+		}
+	}
+	for _, p := range &brokerAnnotations {
+		if h.outdates(&p) && annotationOf(m, p.name) != nil {
+			setAnnotation(m, nil, p.name)
+		}
+	}
+}
+
+// appendStale is removeStale for bytes: it appends the entries for a [Change].
+func (m *RawMessage) appendStale(annotations, properties []Entry, to *Peer, delayed bool) (_, _ []Entry) {
+	if !mayBeStale(m.mentions) {
+		return annotations, properties
+	}
+	h := m.traces().history(to, delayed)
+	for _, p := range &brokerProperties {
+		if h.outdates(&p) && m.trace(p.name).Exists() {
+			properties = append(properties, Entry{Name: p.name})
+		}
+	}
+	for _, p := range &brokerAnnotations {
+		if h.outdates(&p) {
+			annotations = append(annotations, Entry{Name: p.name})
+		}
+	}
+	return annotations, properties
+}
