@@ -76,6 +76,7 @@ type command struct {
 	Ack               string `json:"ack,omitempty"`
 	Then              string `json:"then,omitempty"`
 	PassCorrelationID bool   `json:"passCorrelationID,omitempty"`
+	Count             int    `json:"count,omitempty"`
 	message
 }
 
@@ -103,11 +104,12 @@ func (p property) MarshalJSON() ([]byte, error) { return json.Marshal([]any{p.Na
 
 // An answer is a line from the application.
 type answer struct {
-	Error       *value `json:"error"`
-	Destination *value `json:"destination"`
-	Observed    *view  `json:"observed"`
-	Message     *view  `json:"message"`
-	Request     *view  `json:"request"`
+	Error       *value   `json:"error"`
+	Destination *value   `json:"destination"`
+	Observed    *view    `json:"observed"`
+	Message     *view    `json:"message"`
+	Request     *view    `json:"request"`
+	Replies     []string `json:"replies"`
 }
 
 // A view is a message as the JMS application reads it: a value or an error for each getter.
@@ -141,6 +143,12 @@ type special struct {
 // do runs a command. The error is one of the application, from a JMS call.
 func (a *app) do(t testing.TB, c command) (answer, error) {
 	t.Helper()
+	return a.begin(t, c)()
+}
+
+// begin starts a command. Call wait before the next one.
+func (a *app) begin(t testing.TB, c command) (wait func() (answer, error)) {
+	t.Helper()
 	line, err := json.Marshal(c)
 	if err != nil {
 		t.Fatalf("%+v: %v", c, err)
@@ -153,6 +161,12 @@ func (a *app) do(t testing.TB, c command) (answer, error) {
 	if c.Timeout != nil {
 		limit += time.Duration(*c.Timeout) * time.Millisecond
 	}
+	return func() (answer, error) { return a.await(t, line, limit) }
+}
+
+// await returns the answer to a line.
+func (a *app) await(t testing.TB, line []byte, limit time.Duration) (answer, error) {
+	t.Helper()
 	select {
 	case text, ok := <-a.answers:
 		if !ok {
@@ -198,6 +212,13 @@ func (a *app) receive(t testing.TB, from value) view {
 		t.Fatalf("the JMS application received nothing from %s %s", from.Kind, from.Name)
 	}
 	return *v
+}
+
+// serve answers each request from a destination with "re: " and its text, until the test ends.
+func (a *app) serve(t testing.TB, from value) {
+	t.Helper()
+	a.must(t, command{Op: "serve", Consumer: from.Name, Destination: &from})
+	t.Cleanup(func() { a.must(t, command{Op: "unsubscribe", Consumer: from.Name}) })
 }
 
 // A value is a value with its type, as in the application's JSON.

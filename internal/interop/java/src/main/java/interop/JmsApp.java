@@ -8,6 +8,7 @@ import com.fasterxml.jackson.databind.json.JsonMapper;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import jakarta.jms.BytesMessage;
 import jakarta.jms.Connection;
+import jakarta.jms.ConnectionFactory;
 import jakarta.jms.Destination;
 import jakarta.jms.JMSException;
 import jakarta.jms.MapMessage;
@@ -17,6 +18,7 @@ import jakarta.jms.MessageProducer;
 import jakarta.jms.ObjectMessage;
 import jakarta.jms.Session;
 import jakarta.jms.StreamMessage;
+import jakarta.jms.TextMessage;
 import jakarta.jms.Topic;
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
@@ -25,6 +27,7 @@ import java.io.Serializable;
 import java.nio.charset.StandardCharsets;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.UUID;
 import org.apache.qpid.jms.JmsConnectionFactory;
 
 /**
@@ -92,6 +95,8 @@ public final class JmsApp {
             case "delete-subscription" -> deleteSubscription(command.path("subscription").asText());
             case "receive" -> answer.set("message", receive(command));
             case "reply" -> reply(command, answer);
+            case "serve" -> serve(command);
+            case "request" -> answer.set("replies", json.valueToTree(request(command)));
             case "close" -> close();
             case "quit" -> {
                 close();
@@ -104,6 +109,19 @@ public final class JmsApp {
     private void connect(String url) throws JMSException {
         close();
         step = "connect";
+        connection = factory(url).createConnection();
+        connection.start();
+    }
+
+    /** Selects the client by the URL's scheme: core for Artemis's, openwire for Classic's, and any other for Qpid JMS. */
+    private static ConnectionFactory factory(String url) {
+        String tcp = url.replaceFirst("^\\w+:", "tcp:");
+        if (url.startsWith("core:")) {
+            return new org.apache.activemq.artemis.jms.client.ActiveMQConnectionFactory(tcp);
+        }
+        if (url.startsWith("openwire:")) {
+            return new org.apache.activemq.ActiveMQConnectionFactory(tcp);
+        }
         JmsConnectionFactory factory = new JmsConnectionFactory();
         // The client waits forever by default. Options in the URL take precedence.
         factory.setConnectTimeout(TIMEOUT_MILLIS);
@@ -111,8 +129,7 @@ public final class JmsApp {
         factory.setSendTimeout(TIMEOUT_MILLIS);
         factory.setCloseTimeout(TIMEOUT_MILLIS);
         factory.setRemoteURI(url);
-        connection = factory.createConnection();
-        connection.start();
+        return factory;
     }
 
     private void close() throws JMSException {
@@ -368,12 +385,69 @@ public final class JmsApp {
         }
     }
 
+    /**
+     * Subscribes, and answers each request in the background with "re: " and its text. Like Spring's listeners, it passes on the
+     * correlation id, or else the message id.
+     */
+    private void serve(JsonNode command) throws JMSException {
+        subscribe(command);
+        Subscription s = subscription(command.path("consumer").asText());
+        MessageProducer producer = s.session().createProducer(null);
+        s.consumer().setMessageListener(request -> {
+            try {
+                Message reply = s.session().createTextMessage("re: " + text(request));
+                String id = request.getJMSCorrelationID();
+                reply.setJMSCorrelationID(id != null ? id : request.getJMSMessageID());
+                producer.send(request.getJMSReplyTo(), reply, request.getJMSDeliveryMode(), Message.DEFAULT_PRIORITY, 0);
+            } catch (JMSException e) {
+                e.printStackTrace();
+            }
+        });
+    }
+
+    /** Sends the requests "0", "1" and so on, all before it reads a reply. Returns the text of the reply to each. */
+    private String[] request(JsonNode command) throws JMSException {
+        try (Session session = session(Session.AUTO_ACKNOWLEDGE)) {
+            Destination replyTo = session.createTemporaryQueue();
+            Subscription s = new Subscription(session, session.createConsumer(replyTo));
+            MessageProducer producer = session.createProducer(destination(session, command.path("destination")));
+            producer.setDeliveryMode(command.path("deliveryMode").asInt(Message.DEFAULT_DELIVERY_MODE));
+            String[] replies = new String[command.path("count").asInt()];
+            Map<String, Integer> pending = new HashMap<>();
+            step = "send";
+            for (int i = 0; i < replies.length; i++) {
+                Message m = session.createTextMessage(Integer.toString(i));
+                String id = command.path("passCorrelationID").asBoolean() ? UUID.randomUUID().toString() : null;
+                m.setJMSCorrelationID(id);
+                m.setJMSReplyTo(replyTo);
+                producer.send(m);
+                pending.put(id != null ? id : m.getJMSMessageID(), i);
+            }
+            while (!pending.isEmpty()) {
+                Message reply = next(s, command);
+                if (reply == null) {
+                    throw new IllegalStateException("requests without a reply: " + pending.size());
+                }
+                Integer i = pending.remove(reply.getJMSCorrelationID());
+                if (i == null) {
+                    throw new IllegalStateException("no request waits for the correlation id " + reply.getJMSCorrelationID());
+                }
+                replies[i] = text(reply);
+            }
+            return replies;
+        }
+    }
+
+    private static String text(Message m) throws JMSException {
+        return m instanceof TextMessage text ? text.getText() : "not a text";
+    }
+
     private Session session(int mode) throws JMSException {
         if (connection == null) {
             throw new IllegalStateException("not connected");
         }
         step = "createSession";
-        return connection.createSession(mode);
+        return connection.createSession(mode == Session.SESSION_TRANSACTED, mode);
     }
 
     private Destination destination(Session session, JsonNode n) throws JMSException {
