@@ -2,24 +2,102 @@ package amqpjms
 
 import (
 	"context"
-	"errors"
+	"fmt"
+	"strings"
+	"sync"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/goamqp"
 )
 
-// Send sends m and waits for its outcome. Unlike go-amqp's Send, it returns an error unless the
-// message is accepted: the peer's error, or else a *[ValueError]. RabbitMQ 4 releases messages to
-// queues that do not exist.
+// Send sends m and, unless the link is pre-settled, waits for its outcome. Unlike go-amqp's Send, it
+// returns an error unless the message is accepted: the peer's *amqp.Error, or else a *[ValueError]
+// that matches [ErrNotAccepted]. RabbitMQ 4 releases a message that no queue takes ([ErrReleased]).
+// After an *amqp.LinkError, SessionError or ConnError the message may have arrived.
+//
+// The end of ctx harms no other call, and m can be reused when Send returns; for that, Send copies m
+// if ctx can end. The error then matches ctx.Err(), and also [ErrOutcomeUnknown] if go-amqp already
+// had the message, which may then arrive much later.
 func Send(ctx context.Context, s *amqp.Sender, m *amqp.Message) error {
-	receipt, err := s.SendWithReceipt(ctx, m, nil)
-	if err != nil {
+	var preSettled bool
+	transfer := func() (amqp.SendReceipt, error) {
+		receipt, err := s.SendWithReceipt(context.Background(), m, nil)
+		// go-amqp shows the settle mode only by this error.
+		if preSettled = err != nil && strings.HasPrefix(err.Error(), "SendWithReceipt cannot be called"); preSettled {
+			err = s.Send(context.Background(), m, nil)
+		}
+		return receipt, err
+	}
+	gate := senderGates.hold(s)
+	if err := gate.enter(ctx); err != nil {
+		senderGates.release(s)
 		return err
 	}
+	if ctx.Done() != nil {
+		m = goamqp.Clone(m)
+	}
+	receipt, err := gate.pass(ctx, func() (amqp.SendReceipt, error) {
+		defer senderGates.release(s)
+		return transfer()
+	})
+	if err != nil || preSettled {
+		return err
+	}
+	return awaitOutcome(ctx, &receipt)
+}
+
+// A sendGate lets one transfer at a time into a sender of go-amqp. A transfer must not be cancelled
+// there, as that uses up a delivery-id or leaves half a message. So calls wait at the gate, where
+// they can give up, and a blocked link holds at most one abandoned message.
+type sendGate chan struct{}
+
+func newSendGate() sendGate { return make(sendGate, 1) }
+
+// enter waits for the caller's turn. Unless it fails, the caller must call pass.
+func (g sendGate) enter(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	select {
+	case g <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// pass calls transfer and then ends the turn. If ctx ends first, the transfer goes on alone.
+func (g sendGate) pass(ctx context.Context, transfer func() (amqp.SendReceipt, error)) (amqp.SendReceipt, error) {
+	if ctx.Done() == nil {
+		defer func() { <-g }()
+		return transfer()
+	}
+	var receipt amqp.SendReceipt
+	var err error
+	done := make(chan struct{})
+	go func() {
+		receipt, err = transfer()
+		close(done)
+		<-g
+	}()
+	select {
+	case <-done:
+		return receipt, err
+	case <-ctx.Done():
+		return amqp.SendReceipt{}, outcomeUnknown(ctx.Err())
+	}
+}
+
+// awaitOutcome returns nil once the peer has accepted a message.
+func awaitOutcome(ctx context.Context, receipt *amqp.SendReceipt) error {
 	state, err := receipt.Wait(ctx)
 	if err != nil {
+		if err == ctx.Err() {
+			return outcomeUnknown(err)
+		}
 		return err
 	}
-	outcome := "unknown"
+	outcome, why := "unknown", ErrOutcomeUnknown
 	switch state := state.(type) {
 	case *amqp.StateAccepted:
 		return nil
@@ -27,11 +105,49 @@ func Send(ctx context.Context, s *amqp.Sender, m *amqp.Message) error {
 		if state.Error != nil {
 			return state.Error
 		}
-		outcome = "rejected"
+		outcome, why = "rejected", ErrNotAccepted
 	case *amqp.StateReleased:
-		outcome = "released"
+		outcome, why = "released", ErrReleased
 	case *amqp.StateModified:
-		outcome = "modified"
+		outcome, why = "modified", ErrNotAccepted
 	}
-	return &ValueError{What: "outcome of the message", Value: outcome, Err: errors.New("not accepted by the peer")}
+	return &ValueError{What: "outcome of the message", Value: outcome, Err: why.because("not accepted by the peer")}
+}
+
+func outcomeUnknown(err error) error { return fmt.Errorf("%w: %w", ErrOutcomeUnknown, err) }
+
+// senderGates has the gates of the senders that [Send] is using now. It is the package's only shared
+// state, since an amqp.Sender has no place for it.
+var senderGates = gateTable{gates: map[*amqp.Sender]heldGate{}}
+
+type gateTable struct {
+	mu    sync.Mutex
+	gates map[*amqp.Sender]heldGate
+}
+
+type heldGate struct {
+	gate    sendGate
+	holders int
+}
+
+// hold returns the gate of s, which exists until every holder has called release.
+func (t *gateTable) hold(s *amqp.Sender) sendGate {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	h, ok := t.gates[s]
+	if !ok {
+		h.gate = newSendGate()
+	}
+	t.gates[s] = heldGate{h.gate, h.holders + 1}
+	return h.gate
+}
+
+func (t *gateTable) release(s *amqp.Sender) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if h := t.gates[s]; h.holders > 1 {
+		t.gates[s] = heldGate{h.gate, h.holders - 1}
+	} else {
+		delete(t.gates, s)
+	}
 }

@@ -1,6 +1,6 @@
 // Package amqptest has a small in-memory AMQP 1.0 broker for tests. It records the frames that its
 // clients send, and supports queues, topics, subscriptions and temporary destinations like a JMS
-// broker. It grants one credit window, settles what it receives, ignores selectors and has no SASL.
+// broker. It settles what it receives, ignores selectors and has no SASL.
 package amqptest
 
 import (
@@ -56,6 +56,7 @@ type Answer struct {
 	Refuse  string // refuse with this error condition
 	NoEcho  bool   // omit the filters
 	NoName  bool   // omit the address of a dynamic node
+	Blocked bool   // grant a sender no credit
 	Silence bool   // do not answer
 }
 
@@ -105,6 +106,8 @@ type link struct {
 	credit    uint32
 	count     uint32 // deliveries
 	unsettled map[uint32]message
+	delivery  []byte // id of the incoming delivery
+	partial   []byte // its payload so far
 }
 
 type connection struct {
@@ -331,9 +334,14 @@ func (c *connection) attach(channel uint16, fields [][]byte) {
 	if slices.ContainsFunc(a.Capabilities, isTopic) {
 		c.broker.topic(a.Address)
 	}
-	l.credit = 1000
-	c.flow(l, false)
+	if !answer.Blocked {
+		l.credit = window
+		c.flow(l, false)
+	}
 }
+
+// window is the credit of a sender.
+const window = 1000
 
 func isTopic(capability string) bool { return strings.HasSuffix(capability, "topic") }
 
@@ -412,6 +420,17 @@ func (c *connection) transfer(channel uint16, fields [][]byte, message []byte) {
 	if l == nil {
 		return
 	}
+	if l.partial == nil {
+		l.delivery = at(fields, 1)
+	}
+	if more := at(fields, 5); len(more) > 0 && more[0] == 0x41 {
+		l.partial = append(l.partial, message...)
+		return
+	}
+	message, l.partial = append(l.partial, message...), nil
+	if l.count++; l.count%(window/2) == 0 {
+		c.flow(l, false)
+	}
 	state := Accepted()
 	if c.broker.Outcome != nil {
 		state = c.broker.Outcome(l.Address, message)
@@ -419,7 +438,7 @@ func (c *connection) transfer(channel uint16, fields [][]byte, message []byte) {
 	if slices.Equal(state, Accepted()) {
 		c.broker.publish(l.Address, message)
 	}
-	c.write(channel, composite(0x15, wire.AppendBoolean(nil, true), at(fields, 1), nil, wire.AppendBoolean(nil, true), state))
+	c.write(channel, composite(0x15, wire.AppendBoolean(nil, true), l.delivery, nil, wire.AppendBoolean(nil, true), state))
 }
 
 func (c *connection) disposition(channel uint16, fields [][]byte) {
