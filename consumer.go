@@ -1,10 +1,11 @@
 package amqpjms
 
 import (
+	"cmp"
 	"context"
-	"errors"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/goamqp"
 )
 
 // An OpenConsumer is a consumer opened with go-amqp, in its own session. Leave ends that session and
@@ -16,6 +17,8 @@ type OpenConsumer struct {
 	Destination Destination // with the name of a temporary one from the peer
 
 	session *amqp.Session
+	maker   *amqp.Sender // of a temporary topic
+	durable bool
 }
 
 // Open attaches the consumer. Dial conn with c.ClientID as amqp.ConnOptions.ContainerID. Nothing
@@ -27,6 +30,9 @@ type OpenConsumer struct {
 // Errors are those of [Consumer.Link] and go-amqp, and a *[ValueError] if the peer does not accept
 // a filter or returns no address. On error a durable subscription stays, even a new one.
 func (c Consumer) Open(ctx context.Context, conn *amqp.Conn, k int, credit int32) (*OpenConsumer, error) {
+	if err := openingError(ctx, conn); err != nil {
+		return nil, err
+	}
 	l, err := c.link(k)
 	if err != nil {
 		return nil, err
@@ -36,12 +42,12 @@ func (c Consumer) Open(ctx context.Context, conn *amqp.Conn, k int, credit int32
 		return nil, err
 	}
 	options.Credit = credit
-	session, err := conn.NewSession(ctx, nil)
+	session, err := goamqp.NewSession(ctx, conn)
 	if err != nil {
 		return nil, err
 	}
-	o := &OpenConsumer{Destination: c.Destination, session: session}
-	if err := o.attach(ctx, l, options); err != nil {
+	o := &OpenConsumer{Destination: c.Destination, session: session, durable: c.Durable}
+	if err := o.attach(goamqp.HideDeadline(ctx), l, options); err != nil {
 		// Closing the receiver would delete a durable subscription, and so would another attach in
 		// this session, as go-amqp then closes abandoned links. If ctx is done, this does not wait,
 		// but the session still ends.
@@ -51,21 +57,37 @@ func (c Consumer) Open(ctx context.Context, conn *amqp.Conn, k int, credit int32
 	return o, nil
 }
 
+// openingError returns the peer's reason if it opened the connection only to close it, as ActiveMQ does
+// for a client id that is in use.
+func openingError(ctx context.Context, conn *amqp.Conn) error {
+	if conn == nil {
+		return nil
+	}
+	if _, failed := conn.Properties()["amqp:connection-establishment-failed"]; !failed {
+		return nil
+	}
+	select {
+	case <-conn.Done():
+		return cmp.Or(conn.Err(), error(&amqp.ConnError{}))
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
 func (o *OpenConsumer) attach(ctx context.Context, l Link, options *amqp.ReceiverOptions) (err error) {
 	refuse := func(what, value, why string) error {
-		return &ValueError{What: what, Value: value, Err: errors.New(why)}
+		return &ValueError{What: what, Value: value, Err: ErrUnsupported.because(why)}
 	}
 	kind, noAddress := o.Destination.Kind, "the peer returned no address"
-	if l.Dynamic && kind == TemporaryTopic { // created by a sender, which stays open until the session ends
+	if l.Dynamic && kind == TemporaryTopic { // created by a sender, which stays open until Leave
 		makerOptions, err := temporaryLink(kind).SenderOptions()
 		if err != nil {
 			return err
 		}
-		maker, err := o.session.NewSender(ctx, "", makerOptions)
-		if err != nil {
+		if o.maker, err = o.session.NewSender(ctx, "", makerOptions); err != nil {
 			return err
 		}
-		if l.Address, options.DynamicAddress = maker.Address(), false; l.Address == "" {
+		if l.Address, options.DynamicAddress = o.maker.Address(), false; l.Address == "" {
 			return refuse("consumer", kind.String(), noAddress)
 		}
 	}
@@ -86,10 +108,20 @@ func (o *OpenConsumer) attach(ctx context.Context, l Link, options *amqp.Receive
 	return nil
 }
 
-// Leave ends the consumer and keeps a durable subscription. First settle the messages that it
-// holds, including prefetched ones (Receiver.Prefetched): ModifiedFailed if handling had started,
-// Released if not. Peers treat unsettled ones differently.
-func (o *OpenConsumer) Leave(ctx context.Context) error { return o.session.Close(ctx) }
+// Leave ends the consumer. It keeps a durable subscription and deletes a temporary destination,
+// which Broker-J keeps until the connection ends. Give ctx a deadline, as Leave waits for the peer.
+// First settle the messages that the consumer holds, including prefetched ones (Receiver.Prefetched):
+// ModifiedFailed if handling had started, Released if not. Peers treat unsettled ones differently.
+func (o *OpenConsumer) Leave(ctx context.Context) error {
+	// A link that fails to close has ended already, or ends with the session.
+	if !o.durable {
+		_ = o.Receiver.Close(ctx)
+	}
+	if o.maker != nil {
+		_ = o.maker.Close(ctx)
+	}
+	return o.session.Close(ctx)
+}
 
 // Unsubscribe ends the consumer and deletes its subscription, unless a shared durable one has other
 // consumers. To delete a subscription without a consumer, open it with a credit of -1, to receive no
@@ -102,5 +134,5 @@ func (o *OpenConsumer) Unsubscribe(ctx context.Context) error {
 		}
 		return err
 	}
-	return o.session.Close(ctx)
+	return o.Leave(ctx)
 }
