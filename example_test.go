@@ -263,7 +263,10 @@ func ExampleWorkers() {
 		if err == nil {
 			var link *amqpjms.OpenConsumer
 			if link, err = workers.Consumer.Open(ctx, conn, 1, -1); err == nil {
-				err = errors.Join(workers.Run(ctx, link.Receiver, handle), link.Leave(context.Background()))
+				err = workers.Run(ctx, link.Receiver, handle)
+				leaving, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+				err = errors.Join(err, link.Leave(leaving))
+				cancel()
 			}
 			conn.Close()
 		}

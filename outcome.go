@@ -3,10 +3,13 @@ package amqpjms
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/goamqp"
 )
 
 // An Outcome is the outcome of a delivery [amqp 3.4], numbered like JMS_AMQP_ACK_TYPE; 0 is
@@ -75,8 +78,15 @@ type source interface {
 	ModifyMessage(context.Context, *amqp.Message, *amqp.ModifyMessageOptions) error
 }
 
-// settle settles a delivery with the outcome, or returns a *[ValueError] if it is invalid.
+// Settle settles a received message with the outcome, or returns a *[ValueError] if that is invalid.
+// docs/brokers.md says what each broker then does. Some delete a Rejected message, and at Azure
+// Service Bus ModifiedUndeliverableHere defers it, so that only its sequence number finds it again.
+func (o Outcome) Settle(ctx context.Context, r *amqp.Receiver, m *amqp.Message) error {
+	return o.settle(ctx, r, m)
+}
+
 func (o Outcome) settle(ctx context.Context, r source, m *amqp.Message) error {
+	ctx = goamqp.HideDeadline(ctx)
 	switch o {
 	case Accepted:
 		return r.AcceptMessage(ctx, m)
@@ -90,12 +100,46 @@ func (o Outcome) settle(ctx context.Context, r source, m *amqp.Message) error {
 	return &ValueError{What: "outcome", Value: strconv.Itoa(int(o)), Err: errors.New("want 1 to 5")}
 }
 
+// propertyDeadLetterReason says why a message was given up.
+const propertyDeadLetterReason = "DeadLetterReason"
+
+// rejection returns the error of the rejected outcome for a message that failed.
+func (p *Peer) rejection(cause error) *amqp.Error {
+	e := &amqp.Error{Condition: amqp.ErrCondInternalError, Description: summary(cause)}
+	if p.Product == productServiceBus { // go-amqp writes the keys as strings, where others want symbols
+		e.Condition, e.Info = "com.microsoft:dead-letter", map[string]any{propertyDeadLetterReason: e.Description}
+	}
+	return e
+}
+
+// summary returns the first paragraph of an error as short, valid text. A stack trace is never in it.
+func summary(err error) string {
+	const most = 400 // fits the smallest frame [amqp 2.7.1]
+	text, _, _ := strings.Cut(fmt.Sprint(err), "\n\n")
+	text, _, _ = strings.Cut(text, "\ngoroutine ")
+	return strings.ToValidUTF8(text[:min(len(text), most)], "?")
+}
+
+// expiredOutcome returns the outcome of an expired message, which is that of Qpid JMS.
+func (p *Peer) expiredOutcome() Outcome {
+	if p.Product == productServiceBus { // would defer it
+		return ModifiedFailed
+	}
+	return ModifiedUndeliverableHere
+}
+
+// countsReleases reports whether a release may count toward a limit of deliveries, as on RabbitMQ's
+// quorum queues before 4.3.
+func (p *Peer) countsReleases() bool {
+	return p.Product == productRabbitMQ || p.Product == productRabbitMQ3
+}
+
 // RetryLater returns options for go-amqp's Receiver.ModifyMessage that ask for redelivery at a
 // later time: a failed delivery with x-opt-delivery-time. The error, a *[ValueError], is for peers
 // that ignore the time, which are all tested ones except RabbitMQ 4.3 with quorum queues.
 func (p Peer) RetryLater(at time.Time) (*amqp.ModifyMessageOptions, error) {
 	if !p.RetriesLater {
-		return nil, &ValueError{What: "retry", Value: at.UTC().String(), Err: errors.New("the peer is not known to delay a retry (Peer.RetriesLater)")}
+		return nil, &ValueError{What: "retry", Value: at.UTC().String(), Err: ErrUnsupported.because("the peer is not known to delay a retry (Peer.RetriesLater)")}
 	}
 	return &amqp.ModifyMessageOptions{DeliveryFailed: true, Annotations: amqp.Annotations{AnnotationDeliveryTime: at.UnixMilli()}}, nil
 }

@@ -1,9 +1,11 @@
 package amqpjms
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
 	"runtime/debug"
 	"sync/atomic"
@@ -19,9 +21,10 @@ import (
 // Delivery is at least once: after a link is lost, the broker redelivers what was not settled.
 // Artemis, Broker-J and RabbitMQ redeliver in order, a quorum queue only if Held does not shrink;
 // ActiveMQ Classic may change the order. Wait a moment before attaching again, or the new link may
-// get later messages before those that the lost one held.
+// get later messages before those that the lost one held. With Consumer.PreSettled, delivery is at
+// most once.
 type Workers struct {
-	Consumer Consumer // creates the handler's View; Run does not attach it
+	Consumer Consumer // that of the receiver, with its Peer; Run does not attach it
 
 	// Handlers is the number of messages that are handled at once. Held is the number that Run holds
 	// at once, handled, to be retried or waiting for their group; it is also the link's credit.
@@ -42,15 +45,26 @@ type Workers struct {
 	Retries int
 	Backoff func(n int) time.Duration
 
-	// Failed returns the outcome of a message whose last retry failed, and can log the error. If it
-	// is nil or returns 0, that is Rejected, which dead-letters the message, or ModifiedFailed for a
-	// peer that would redeliver it at once (Peer.RequeuesRejected). With a message that returns to the
-	// broker, the later ones of its group return too. They are redelivered in order, but after those
-	// in flight, and by a quorum queue of RabbitMQ after those that returned before.
+	// Failed returns the outcome of a message whose last retry failed. If it is nil, the failure is
+	// logged. If it is nil or returns 0, the outcome is Rejected, or ModifiedFailed for a peer that
+	// would redeliver it at once (Peer.RequeuesRejected). A rejection carries the text of the error.
+	// RabbitMQ without a dead-letter exchange deletes a rejected message, and so does ActiveMQ Classic
+	// if it is not persistent or comes from a plain topic; docs/brokers.md has the other brokers.
+	//
+	// With a message that returns to the broker, the later ones of its group return too, and are
+	// redelivered in order, but after those in flight. At RabbitMQ, where that could use up their
+	// deliveries, they wait up to 3 s for it instead. A message that keeps coming back is held 25 ms
+	// longer each time, up to 10 s.
 	Failed func(View, error) Outcome
 
+	// SkipExpired settles a message that has expired by this machine's clock without handling it. The
+	// outcome is ModifiedUndeliverableHere, as in Qpid JMS, or ModifiedFailed at Azure Service Bus.
+	SkipExpired bool
+
+	Logger *slog.Logger // if nil, slog.Default()
+
 	// Grace is how long Run waits for running handlers when it ends. If 0, it waits until they return.
-	// After Grace, Run's error says how many still run, and Run cannot be called again before they
+	// After Grace, Run's error matches [ErrGraceOverrun], and Run cannot be called again before they
 	// return.
 	Grace time.Duration
 
@@ -67,11 +81,16 @@ func (w *Workers) Stalls() int64 { return w.stalls.Load() }
 // Outcome that handle returns, 0 meaning Accepted. An error, a panic and an invalid outcome mean
 // that the message failed. The context of handle ends when the link is lost or Grace is over.
 //
-// When ctx ends, Run releases the messages that are not handled, in order; then close the receiver.
-// When the link is lost, or a message cannot be settled, Run drops its messages; then attach again
-// and call Run again.
+// When ctx ends, Run releases the messages that are not handled, in order, or handles them within
+// Grace if they are pre-settled. Then call [OpenConsumer.Leave] with a deadline: closing the receiver
+// would delete a durable subscription. When the link is lost, or a message cannot be settled, Run
+// drops its messages; then attach again and call Run again.
 func (w *Workers) Run(ctx context.Context, r *amqp.Receiver, handle func(context.Context, View) (Outcome, error)) error {
 	return w.run(ctx, r, handle)
+}
+
+func (w *Workers) run(ctx context.Context, link workSource, handle func(context.Context, View) (Outcome, error)) error {
+	return (&workRun{Workers: w, policy: w, link: link, handle: handle}).run(ctx)
 }
 
 func (w *Workers) check() error {
@@ -108,27 +127,59 @@ func (w *Workers) backoff(n int) time.Duration {
 	return min(100*time.Millisecond<<min(n-1, 10), 10*time.Second)
 }
 
-func (w *Workers) failed(v View, err error) (o Outcome) {
+func (w *Workers) view(m *amqp.Message) (View, error) { return w.Consumer.View(m, time.Now()), nil }
+
+func (w *Workers) stalled() { w.stalls.Add(1) }
+
+func (w *Workers) failed(ctx context.Context, d *delivery, err error) (o Outcome) {
+	if d.err == nil && d.retries < w.Retries {
+		return 0
+	}
+	var panicked error
 	if w.Failed != nil {
-		var panicked error
 		func() {
 			defer recoverTo(&panicked)
-			o = w.Failed(v, err)
+			o = w.Failed(d.view, err)
 		}()
 	}
-	switch {
-	case 0 < o && o <= ModifiedUndeliverableHere:
-		return o
-	case w.Consumer.Peer.RequeuesRejected:
-		return ModifiedFailed
+	if o == 0 || o > ModifiedUndeliverableHere {
+		o = Rejected
+		if w.Consumer.Peer.RequeuesRejected {
+			o = ModifiedFailed
+		}
 	}
-	return Rejected
+	if w.Failed == nil || panicked != nil {
+		w.log(d).ErrorContext(ctx, "amqpjms: message failed", "outcome", o.String(), "error", errors.Join(err, panicked))
+	}
+	return o
 }
 
-// isFinal reports whether a message with this outcome does not return, so that its group can
-// continue.
-func (w *Workers) isFinal(o Outcome) bool {
-	return o == Accepted || o == Rejected && !w.Consumer.Peer.RequeuesRejected
+// log returns the logger for a message.
+func (w *Workers) log(d *delivery) *slog.Logger {
+	id, _ := d.view.MessageID()
+	return cmp.Or(w.Logger, slog.Default()).With("source", w.Consumer.Destination.String(), "id", id.JMSMessageID())
+}
+
+// skips reports whether a message is to be skipped because it has expired.
+func (w *Workers) skips(v View) bool {
+	if !w.SkipExpired {
+		return false
+	}
+	at, _ := v.Expiration() // a malformed one is for the handler to see
+	return at > 0 && time.Now().UnixMilli() > at
+}
+
+// returns reports whether a message with this outcome may be delivered again.
+func (w *Workers) returns(o Outcome) bool {
+	switch c := &w.Consumer; {
+	case o == Accepted, c.PreSettled, c.Browse:
+		return false
+	case o == Rejected:
+		return c.Peer.RequeuesRejected
+	case o == ModifiedUndeliverableHere:
+		return !c.Peer.countsReleases() // RabbitMQ drops it
+	}
+	return true
 }
 
 // recoverTo converts a panic to an error with its stack.

@@ -1,13 +1,24 @@
 package amqpjms
 
-// A work is a held message.
+import "github.com/Azure/go-amqp"
+
+// A work is a held message and its place in the queue.
 type work struct {
+	delivery
+	key GroupKey
+	ref Ref
+	by  *GroupConsumer[*work]
+}
+
+// A delivery is the state of a message from its arrival to its settlement.
+type delivery struct {
+	message *amqp.Message // to settle
 	view    View
-	key     GroupKey
-	err     error // from Key
-	retries int   // so far
-	ref     Ref
-	by      *GroupConsumer[*work]
+	err     error   // why the message is not handled, or not again
+	outcome Outcome // once it is decided
+	expired bool
+	retries int // so far
+	returns int // how often it came back from the broker
 }
 
 // A workQueue decides which message to handle next. It starts no goroutine and reads no clock. In each
@@ -54,7 +65,19 @@ func (q *workQueue) next() *work {
 func (q *workQueue) pause() { q.free++ }
 
 // resume has next return a paused message.
-func (q *workQueue) resume(j *work) { q.due = append(q.due, j) }
+func (q *workQueue) resume(j *work) {
+	if j.by == nil { // it has left its group
+		q.add(j)
+		return
+	}
+	q.due = append(q.due, j)
+}
+
+// ungroup lets the group of a paused message continue without it.
+func (q *workQueue) ungroup(j *work) {
+	q.remove(j)
+	j.key, j.by = GroupKey{}, nil
+}
 
 // behind removes and returns the messages that wait for one that is handled, in order.
 func (q *workQueue) behind(j *work) (behind []*work) {
@@ -70,9 +93,14 @@ func (q *workQueue) behind(j *work) (behind []*work) {
 
 // done removes a message, and frees its group and handler.
 func (q *workQueue) done(j *work) {
+	q.pause()
+	q.remove(j)
+}
+
+// remove removes a paused message, and frees its group.
+func (q *workQueue) remove(j *work) {
 	q.groups.Settle(j.ref)
 	q.spare = append(q.spare, j.by)
-	q.free++
 }
 
 // rest removes and returns the messages that are not handled, in order. It leaves those that wait for

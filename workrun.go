@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/goamqp"
 )
 
 // A workSource is the part of an amqp.Receiver that Run uses.
@@ -18,6 +19,18 @@ type workSource interface {
 	source
 	IssueCredit(uint32) error
 	DrainCredit(context.Context, *amqp.DrainCreditOptions) error
+}
+
+// A workPolicy makes the decisions of a run that are not about order. *Workers is one.
+type workPolicy interface {
+	// view reads a received message. After an error the message is not handled, but fails.
+	view(*amqp.Message) (View, error)
+
+	// failed returns the outcome of a message that failed, or 0 to try again.
+	failed(context.Context, *delivery, error) Outcome
+
+	// stalled is called when a handler is free but no further message can be held.
+	stalled()
 }
 
 // drainLimit is how long Run waits for the answer to a drain. ActiveMQ and Artemis drain but do not
@@ -28,110 +41,170 @@ const drainLimit = 100 * time.Millisecond
 // starts a goroutine, which handles further messages until there is none.
 type workRun struct {
 	*Workers
-	link     workSource
-	handle   func(context.Context, View) (Outcome, error)
-	ctx      context.Context // of Run
+	policy  workPolicy
+	link    workSource
+	handle  func(context.Context, View) (Outcome, error)
+	givesUp bool // a group continues after any outcome, even if the message comes back
+
+	starting context.Context // handlers start until it ends
 	working  context.Context // of handlers
 	stop     func()          // ends working
 	handlers sync.WaitGroup
+	emptied  chan struct{} // signals that held has become 0 while draining
 
-	mu      sync.Mutex // guards the fields below
-	queue   *workQueue
-	retries map[*work]*time.Timer
-	credit  int           // unused credit of the link
-	room    int           // credit to issue
-	stalled bool          // counted already
-	ended   chan struct{} // closed when end is set
-	end     error         // why Run ends
-	lost    bool          // the link
+	mu       sync.Mutex // guards the fields below
+	queue    *workQueue
+	paused   map[*work]*time.Timer
+	absent   map[uint64][]*absence // by fingerprint
+	held     int                   // received and not settled
+	credit   int                   // unused credit of the link
+	draining bool                  // issue no more credit
+	full     bool                  // the stall is reported already
+	ended    chan struct{}         // closed when end is set
+	end      error                 // why Run ends
+	lost     bool                  // the link
 }
 
-func (w *Workers) run(ctx context.Context, link workSource, handle func(context.Context, View) (Outcome, error)) error {
-	if err := w.check(); err != nil {
+func (r *workRun) run(ctx context.Context) error {
+	if err := r.check(); err != nil {
 		return err
 	}
-	if handle == nil {
+	if r.handle == nil {
 		return &ValueError{What: "workers: handler", Value: "nil", Err: errors.New("want a function")}
 	}
-	if !w.active.CompareAndSwap(0, 1) {
+	if !r.active.CompareAndSwap(0, 1) {
 		return errors.New("amqpjms: workers: another Run, or a handler that outlived it, has not ended")
 	}
-	defer w.active.Add(-1)
+	defer r.active.Add(-1)
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := link.IssueCredit(uint32(w.Held)); err != nil {
+	if err := r.link.IssueCredit(uint32(r.Held)); err != nil {
 		return fmt.Errorf("amqpjms: workers: open the receiver with a Credit of -1, for one Run: %w", err)
 	}
 	settling := context.WithoutCancel(ctx)
-	working, stop := context.WithCancel(settling)
-	defer stop()
-	receiving, stopReceiving := context.WithCancel(settling)
-	defer stopReceiving()
-	r := &workRun{
-		Workers: w, link: link, handle: handle, ctx: ctx, working: working, stop: stop,
-		queue: newWorkQueue(w.Handlers), retries: map[*work]*time.Timer{}, credit: w.Held, ended: make(chan struct{}),
+	r.working, r.stop = context.WithCancel(settling)
+	defer r.stop()
+	r.starting = ctx
+	if r.flushes() {
+		r.starting = settling
 	}
-	received := make(chan struct{})
-	go func() {
-		defer close(received)
-		r.receive(receiving)
-	}()
+	r.queue, r.credit = newWorkQueue(r.Handlers), r.Held
+	r.paused, r.absent = map[*work]*time.Timer{}, map[uint64][]*absence{}
+	r.ended, r.emptied = make(chan struct{}), make(chan struct{}, 1)
 
+	receiving, cancel := context.WithCancel(settling)
+	defer cancel()
+	var receiver sync.WaitGroup
+	receiver.Go(func() { r.receive(receiving) })
 	select {
 	case <-ctx.Done():
-		r.mu.Lock()
-		r.finish(ctx.Err(), false)
-		r.mu.Unlock()
 	case <-r.ended:
 	}
-	return r.shutDown(settling, stopReceiving, received)
+	r.shutDown(settling, ctx.Err(), func() {
+		cancel()
+		receiver.Wait()
+		for m := r.link.Prefetched(); m != nil; m = r.link.Prefetched() {
+			r.take(m)
+		}
+	})
+	return r.releaseRest(settling)
 }
 
-// shutDown waits for the running handlers, stops receiving, which closes received, and releases the
-// messages that are not handled. It returns why Run ends.
-func (r *workRun) shutDown(ctx context.Context, stopReceiving func(), received <-chan struct{}) error {
-	var grace <-chan time.Time
-	if r.Grace > 0 {
-		grace = time.After(r.Grace)
+// flushes reports whether held messages must be handled before the run ends, because the broker no
+// longer has them.
+func (r *workRun) flushes() bool { return r.Consumer.PreSettled && !r.Consumer.Browse }
+
+// withGrace returns a context that ends after Grace.
+func (r *workRun) withGrace(ctx context.Context) (context.Context, func()) {
+	if r.Grace == 0 {
+		return ctx, func() {}
 	}
+	return context.WithTimeout(ctx, r.Grace)
+}
+
+// shutDown ends the run for a reason, unless it has ended, and waits for the handlers within Grace.
+func (r *workRun) shutDown(ctx context.Context, why error, stopReceiving func()) {
+	grace, cancel := r.withGrace(ctx)
+	defer cancel()
+	r.mu.Lock()
+	r.draining = true
+	if !r.flushes() {
+		r.finish(why, false)
+	}
+	r.mu.Unlock()
 	// Without credit, released messages do not return on this link. If they did and were released
 	// again, a quorum queue of RabbitMQ would put them after the others.
 	draining, stopDraining := context.WithTimeout(ctx, drainLimit)
-	r.link.DrainCredit(draining, nil) // ignore the error: if the link is lost, settling fails too
+	_ = r.link.DrainCredit(draining, nil) // if the link is lost, settling fails too
 	stopDraining()
-	idle := make(chan struct{})
+	if r.flushes() {
+		r.awaitEmpty(grace)
+		stopReceiving()
+		r.awaitEmpty(grace)
+		r.mu.Lock()
+		r.finish(why, false)
+		r.mu.Unlock()
+	}
+	await(grace, &r.handlers)
+	stopReceiving()
+}
+
+// await waits for wg or the end of ctx.
+func await(ctx context.Context, wg *sync.WaitGroup) {
+	done := make(chan struct{})
 	go func() {
-		defer close(idle)
-		r.handlers.Wait()
+		defer close(done)
+		wg.Wait()
 	}()
 	select {
-	case <-idle:
-	case <-grace:
+	case <-done:
+	case <-ctx.Done():
 	}
-	stopReceiving()
-	<-received
-	for m := r.link.Prefetched(); m != nil; m = r.link.Prefetched() {
-		r.take(m)
-	}
+}
 
+// awaitEmpty waits until no message is held, or ctx or the run ends.
+func (r *workRun) awaitEmpty(ctx context.Context) {
+	for {
+		r.mu.Lock()
+		held := r.held
+		r.mu.Unlock()
+		if held == 0 {
+			return
+		}
+		select {
+		case <-r.emptied:
+		case <-r.ended:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// releaseRest returns the messages that are not handled to the broker. It returns why Run ends.
+func (r *workRun) releaseRest(ctx context.Context) error {
 	r.mu.Lock()
+	overrun := func(what string, n int) {
+		r.end = errors.Join(r.end, ErrGraceOverrun.mark(fmt.Errorf("amqpjms: workers: %s after the grace of %v: %d", what, r.Grace, n)))
+	}
 	if n := r.active.Load() - 1; n > 0 {
 		r.stop()
-		r.end = errors.Join(r.end, fmt.Errorf("amqpjms: workers: handlers still running after the grace of %v: %d", r.Grace, n))
+		overrun("handlers still running", int(n))
 	}
+	if r.flushes() && !r.lost && r.held > 0 {
+		overrun("pre-settled messages not handled", r.held)
+	}
+	r.forgetAll()
 	end, lost, rest := r.end, r.lost, r.queue.rest()
 	r.mu.Unlock()
 	if lost {
 		return end
 	}
-	if r.Grace > 0 {
-		var cancel func()
-		ctx, cancel = context.WithTimeout(ctx, r.Grace)
-		defer cancel()
-	}
+	ctx, cancel := r.withGrace(ctx)
+	defer cancel()
 	for _, j := range rest {
-		if err := Released.settle(ctx, r.link, j.view.Message); err != nil {
+		if err := r.settle(ctx, &j.delivery); err != nil {
 			return errors.Join(end, err)
 		}
 	}
@@ -160,14 +233,15 @@ func (r *workRun) receive(ctx context.Context) {
 
 // take adds a message to the queue, and starts a goroutine if it can be handled now.
 func (r *workRun) take(m *amqp.Message) {
-	j := &work{view: r.Consumer.View(m, time.Now())}
-	if j.key, j.err = r.key(j.view); j.err != nil {
-		j.retries = r.Retries // do not retry
+	j := &work{delivery: delivery{message: m}}
+	if j.view, j.err = r.policy.view(m); j.err == nil {
+		j.key, j.err = r.key(j.view)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.credit--
-	r.queue.add(j)
+	r.held++
+	r.enqueue(j)
 	r.start()
 }
 
@@ -182,23 +256,23 @@ func (r *workRun) start() {
 // next returns a message to handle now, or nil if there is none or Run ends. It must be called after
 // each change to the queue, with r.mu held.
 func (r *workRun) next() *work {
-	if r.end != nil || r.ctx.Err() != nil {
+	if r.end != nil || r.starting.Err() != nil {
 		return nil
 	}
 	// Issue credit only when that at least doubles it, so that few frames keep messages coming.
-	if r.room > 0 && r.room >= r.credit {
-		if err := r.link.IssueCredit(uint32(r.room)); err != nil {
+	if room := r.Held - r.held - r.credit; room > 0 && room >= r.credit && !r.draining {
+		if err := r.link.IssueCredit(uint32(room)); err != nil {
 			r.finish(err, true)
 			return nil
 		}
-		r.credit, r.room = r.credit+r.room, 0
+		r.credit += room
 	}
 	j := r.queue.next()
-	stalled := r.credit+r.room == 0 && r.queue.free > 0
-	if stalled && !r.stalled {
-		r.stalls.Add(1)
+	full := r.held >= r.Held && r.queue.free > 0
+	if full && !r.full {
+		r.policy.stalled()
 	}
-	r.stalled = stalled
+	r.full = full
 	return j
 }
 
@@ -218,8 +292,14 @@ func (r *workRun) work(j *work) {
 }
 
 func (r *workRun) call(j *work) (o Outcome, err error) {
-	if j.err != nil {
+	switch {
+	case j.outcome != 0: // it was only paced
+		return j.outcome, nil
+	case j.err != nil:
 		return 0, j.err
+	case r.skips(j.view):
+		j.expired = true
+		return r.Consumer.Peer.expiredOutcome(), nil
 	}
 	defer recoverTo(&err)
 	if o, err = r.handle(r.working, j.view); err == nil && o > ModifiedUndeliverableHere {
@@ -234,50 +314,90 @@ func (r *workRun) handled(j *work, o Outcome, err error) *work {
 	if r.working.Err() != nil {
 		return nil // the link is lost, or Run has returned
 	}
-	if err != nil && j.retries < r.Retries {
-		return r.retry(j)
-	}
 	if err != nil {
-		o = r.failed(j.view, err)
+		if o = r.policy.failed(r.working, &j.delivery, err); o == 0 {
+			j.retries++
+			return r.pause(j, r.backoff(j.retries))
+		}
+		j.err = err
 	}
+	paced := j.outcome != 0
+	j.outcome = o
+	if !paced && j.returns > 0 && r.returns(o) {
+		return r.pause(j, j.pace())
+	}
+	return r.conclude(j)
+}
+
+// holdsGroup reports whether the later messages of j's group must not overtake it.
+func (r *workRun) holdsGroup(j *work) bool {
+	return !j.key.IsZero() && (j.outcome == 0 || r.returns(j.outcome) && !r.givesUp && !j.expired)
+}
+
+// conclude settles a message whose outcome is decided, and returns the next one as handled does.
+func (r *workRun) conclude(j *work) *work {
+	d := j.delivery // j may take the next delivery as soon as it is expected
 	var behind []*work
-	if !r.isFinal(o) {
+	var keepPlace bool
+	if r.returns(d.outcome) {
 		r.mu.Lock()
-		behind = r.queue.behind(j)
+		if r.holdsGroup(j) {
+			if keepPlace = r.Consumer.Peer.countsReleases() && r.end == nil; !keepPlace {
+				behind = r.queue.behind(j)
+			}
+		}
+		if r.end == nil {
+			r.expect(j, keepPlace)
+		}
 		r.mu.Unlock()
 	}
-	err = o.settle(r.working, r.link, j.view.Message)
+	err := r.settle(r.working, &d)
 	for _, later := range behind {
 		if err == nil {
-			err = Released.settle(r.working, r.link, later.view.Message)
+			err = r.settle(r.working, &later.delivery)
 		}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.room += 1 + len(behind)
-	r.queue.done(j)
+	if keepPlace {
+		r.queue.pause()
+	} else {
+		r.queue.done(j)
+	}
+	if r.held -= 1 + len(behind); r.held == 0 && r.draining && len(r.emptied) == 0 {
+		r.emptied <- struct{}{}
+	}
 	if err != nil {
 		r.finish(err, true)
 	}
 	return r.next()
 }
 
-// retry schedules a message to be handled again, and returns the next one as handled does.
-func (r *workRun) retry(j *work) *work {
-	j.retries++
-	wait := r.backoff(j.retries)
+// settle settles a delivery with its outcome, or releases it if it has none.
+func (r *workRun) settle(ctx context.Context, d *delivery) error {
+	if d.outcome == Rejected && d.err != nil {
+		return r.link.RejectMessage(goamqp.HideDeadline(ctx), d.message, r.Consumer.Peer.rejection(d.err))
+	}
+	return cmp.Or(d.outcome, Released).settle(ctx, r.link, d.message)
+}
+
+// pause puts a message aside for a time, and returns the next one as handled does.
+func (r *workRun) pause(j *work, wait time.Duration) *work {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.queue.pause()
+	if !j.key.IsZero() && !r.holdsGroup(j) {
+		r.queue.ungroup(j)
+	}
 	if r.end != nil {
 		r.queue.resume(j) // for the rest
 		return nil
 	}
-	r.retries[j] = time.AfterFunc(wait, func() {
+	r.paused[j] = time.AfterFunc(wait, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if r.end == nil {
-			delete(r.retries, j)
+			delete(r.paused, j)
 			r.queue.resume(j)
 			r.start()
 		}
@@ -292,7 +412,7 @@ func (r *workRun) finish(err error, lost bool) {
 	case r.end == nil:
 		r.end = err
 		close(r.ended)
-		for j, timer := range r.retries {
+		for j, timer := range r.paused {
 			timer.Stop()
 			r.queue.resume(j)
 		}
