@@ -183,7 +183,9 @@ func (m *RawMessage) trace(name string) Value {
 
 // mentions reports whether the application properties may have a name, without parsing them.
 func (m *RawMessage) mentions(name string) bool {
-	return bytes.Contains(m.ApplicationProperties, []byte(name))
+	// Each encoding of a string has its length before it, and one byte is quicker to find.
+	at := bytes.IndexByte(m.ApplicationProperties, byte(len(name)))
+	return at >= 0 && bytes.Contains(m.ApplicationProperties[at:], []byte(name))
 }
 
 // history returns the history of a message that is sent with a stamp.
