@@ -13,10 +13,10 @@
 # bench-peers       is like bench, with Qpid JMS, proton-j, Broker-J, Artemis and ActiveMQ Classic
 # bench-peers-once  runs each JVM benchmark once, without measuring
 #
-# interop           runs live tests with ActiveMQ Classic, Broker-J, Artemis and a JMS application
+# interop           runs live tests with ActiveMQ Classic, Broker-J, Artemis, RabbitMQ 4.2 and a JMS application
 # interop-rabbitmq  runs them with RabbitMQ 4.0 and 4.3
 # interop-workers   sends 100,000 messages in 1,000 groups through Workers on each broker except
-#                   RabbitMQ 4.0; some 10 minutes. MESSAGES=10000 sends fewer
+#                   RabbitMQ 4.0 and 4.2; some 10 minutes. MESSAGES=10000 sends fewer
 #
 # broker  runs an ActiveMQ Classic on 127.0.0.1:5672
 # ask     runs a JMS application that sends it a request and prints the reply
@@ -120,7 +120,7 @@ interop-java:
 
 # -v prints the table of results. The tests report missing programs.
 interop:
-	$(GO) test -tags interop -count=1 -v -timeout 20m -skip '^(TestRabbitMQ|TestWorkers)$$' ./internal/interop
+	$(GO) test -tags interop -count=1 -v -parallel 4 -timeout 20m -skip '^(TestRabbitMQ|TestWorkers)$$' ./internal/interop
 
 interop-rabbitmq:
 	$(GO) test -tags interop -count=1 -v -timeout 25m -run '^TestRabbitMQ$$' ./internal/interop

@@ -325,8 +325,9 @@ type receiver struct {
 // A received message has its go-amqp, encoded and JMS forms.
 type received struct {
 	*amqp.Message
-	raw  *amqpjms.RawMessage
-	view amqpjms.View
+	encoded []byte
+	raw     *amqpjms.RawMessage
+	view    amqpjms.View
 }
 
 // next receives and accepts the next message. It fails the test if none arrives.
@@ -391,7 +392,7 @@ func (r *receiver) received(t testing.TB, m *amqp.Message) received {
 	if err := raw.Parse(encoded); err != nil {
 		t.Fatalf("receive from %v: %x: %v", r.as.Destination, encoded, err)
 	}
-	return received{Message: m, raw: raw, view: r.as.View(m, at)}
+	return received{Message: m, encoded: encoded, raw: raw, view: r.as.View(m, at)}
 }
 
 func (r *receiver) accept(t testing.TB, m received) {

@@ -18,8 +18,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestInterop runs the features on the brokers from Maven.
-func TestInterop(t *testing.T) { onEach(t, activeMQ(), brokerJ(), artemis()) }
+// TestInterop runs the features on the brokers from Maven, and on the installed RabbitMQ.
+func TestInterop(t *testing.T) { onEach(t, activeMQ(), brokerJ(), artemis(), installedRabbitMQ()) }
 
 // features returns the rows of the table.
 func features() []feature {
@@ -27,6 +27,7 @@ func features() []feature {
 	for _, some := range [][]feature{
 		peerFeatures(), idFeatures(), headerFeatures(), expirationFeatures(), delayFeatures(), redeliveryFeatures(),
 		destinationFeatures(), selectorFeatures(), selectorsLiveFeatures(), bodyFeatures(), charFeatures(), propertyFeatures(), groupFeatures(), linkFeatures(), amqp091Features(), checkFeatures(), workersFeatures(),
+		encodedFeatures(),
 	} {
 		all = append(all, some...)
 	}
@@ -56,8 +57,10 @@ type site struct {
 // onEach runs the features on each broker and prints the table.
 func onEach(t *testing.T, brokers ...broker) {
 	results := newTable(brokers...)
+	t.Cleanup(func() { fmt.Print(results) })
 	for _, b := range brokers {
 		t.Run(b.name, func(t *testing.T) {
+			t.Parallel()
 			c := b.dial(t, b.start(t))
 			results.ran(b, c.version())
 			a := startApp(t, c.url())
@@ -72,12 +75,11 @@ func onEach(t *testing.T, brokers ...broker) {
 				}
 				results.run(t, b, f.name, func(t *testing.T) string {
 					a.connect(t, c.url())
-					return judge(t, known[f.name][b.name], f.run(t, &site{client: c.again(t), app: a, name: f.name}))
+					return judge(t, known[f.name].of(b), f.run(t, &site{client: c.again(t), app: a, name: f.name}))
 				})
 			}
 		})
 	}
-	fmt.Print(results)
 }
 
 // judge compares the differences with the known ones, and returns the cell.
@@ -179,7 +181,7 @@ func TestKnown(t *testing.T) {
 	for feature, brokers := range known {
 		assert.True(t, names[feature], feature)
 		for broker, i := range brokers {
-			assert.Contains(t, []string{"AMQ", "BJ", "ART", "R4.0", "R4.3"}, broker, feature)
+			assert.Contains(t, []string{"AMQ", "BJ", "ART", "R4.0", "R4.2", "R4.3"}, broker, feature)
 			assert.NotEmpty(t, i.cell, feature)
 			assert.NotEqual(t, "ok", i.cell, feature)
 			assert.NotEmpty(t, i.diff, feature)
@@ -189,13 +191,13 @@ func TestKnown(t *testing.T) {
 
 // TABLE.md has the table of the known differences, and the brokers' versions.
 func TestVerified(t *testing.T) {
-	brokers := []broker{activeMQ(), brokerJ(), artemis(), rabbitMQ("4.0", "trixie"), rabbitMQ("4.3", "sid")}
+	brokers := []broker{activeMQ(), brokerJ(), artemis(), rabbitMQ("4.0", "trixie"), installedRabbitMQ(), rabbitMQ("4.3", "sid")}
 	page, err := os.ReadFile("TABLE.md")
 	require.NoError(t, err)
 	tb := newTable(brokers...)
 	for _, b := range brokers {
 		for _, f := range features() {
-			cell := cmp.Or(known[f.name][b.name].cell, "ok")
+			cell := cmp.Or(known[f.name].of(b).cell, "ok")
 			if !f.at(b) {
 				cell = notHere
 			}

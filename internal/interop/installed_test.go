@@ -4,6 +4,7 @@ package interop
 
 import (
 	"context"
+	"crypto/rand"
 	"testing"
 	"time"
 
@@ -93,4 +94,37 @@ func TestRestart(t *testing.T) {
 			require.Equal(t, "kept", got.Or(""))
 		})
 	}
+}
+
+// on runs a test on the shared server of each broker, in parallel. Its site has no JMS application.
+func on(t *testing.T, test func(t *testing.T, s *site), brokers ...broker) {
+	for _, b := range brokers {
+		t.Run(b.name, func(t *testing.T) {
+			t.Parallel()
+			test(t, b.site(t))
+		})
+	}
+}
+
+// onQueues is like on, for a queue of each installed broker and a quorum queue.
+func onQueues(t *testing.T, test func(t *testing.T, s *site, q node)) {
+	on(t, func(t *testing.T, s *site) { test(t, s, s.node(t, "queue")) }, installed()...)
+	t.Run("quorum", func(t *testing.T) {
+		t.Parallel()
+		s := installedRabbitMQ().site(t)
+		test(t, s, s.typed(t, "queue", "quorum"))
+	})
+}
+
+// site connects to the shared server, with a name that no other test has.
+func (b broker) site(t *testing.T) *site {
+	t.Helper()
+	return &site{client: b.dial(t, b.start(t)), name: rand.Text()}
+}
+
+// patiently returns a context for one step of a test.
+func patiently(t testing.TB) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	t.Cleanup(cancel)
+	return ctx
 }

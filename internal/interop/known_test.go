@@ -13,6 +13,15 @@ type instead struct {
 // byBroker maps names of brokers in the table to their differences.
 type byBroker map[string]instead
 
+// of returns the difference of a broker. R4.2 is like R4.3 unless it is named.
+func (m byBroker) of(b broker) instead {
+	i, named := m[b.name]
+	if !named && b.name == "R4.2" {
+		return m["R4.3"]
+	}
+	return i
+}
+
 // known lists the brokers' differences by feature. A run fails unless it shows exactly these.
 var known = map[string]byBroker{
 	// R4.0 treats an absent durable as true, and Qpid JMS omits the header here.
@@ -67,9 +76,9 @@ var known = map[string]byBroker{
 	},
 
 	"Go modifies, delivery failed: Go again": {
-		"R4.0": {"not counted", "JMSXDeliveryCount is 1, not 2; JMSRedelivered is false, not true"},
+		"R4.0": notCountedForGo, "R4.2": notCountedForGo,
 	},
-	"Go modifies, delivery failed: JMS next": {"AMQ": notCounted, "R4.0": notCounted},
+	"Go modifies, delivery failed: JMS next": {"AMQ": notCounted, "R4.0": notCounted, "R4.2": notCounted},
 	"Go modifies, undeliverable here: JMS next": {
 		"AMQ": gone, "R4.0": gone, "R4.3": gone,
 	},
@@ -77,8 +86,8 @@ var known = map[string]byBroker{
 		"R4.0": {"no transactions", "a consumer is refused: no answer"},
 		"R4.3": {"no transactions", "a consumer is refused: amqp:not-implemented"},
 	},
-	"JMS recovers and closes: Go next":          {"R4.0": notCountedForGo},
-	"JMS closes without acknowledging: Go next": {"R4.0": notCountedForGo},
+	"JMS recovers and closes: Go next":          {"R4.0": notCountedForGo, "R4.2": notCountedForGo},
+	"JMS closes without acknowledging: Go next": {"R4.0": notCountedForGo, "R4.2": notCountedForGo},
 
 	"topic: Go to both":  {"R4.0": topicRefused, "R4.3": topicRefusedByLink},
 	"topic: JMS to both": {"R4.0": topicRefused, "R4.3": topicRefusedByLink},
@@ -226,9 +235,9 @@ var known = map[string]byBroker{
 		"BJ": {"redelivered at once", "it comes again, JMSXDeliveryCount 2"},
 	},
 	"Go retries later: redelivered then": {
-		"AMQ": retriedAtOnce, "BJ": retriedAtOnce, "ART": retriedAtOnce, "R4.0": {"at once, not counted", "it comes at once; JMSXDeliveryCount is 1, not 2"}, "R4.3": retriedAtOnce,
+		"AMQ": retriedAtOnce, "BJ": retriedAtOnce, "ART": retriedAtOnce, "R4.0": retriedUncounted, "R4.2": retriedUncounted, "R4.3": retriedAtOnce,
 	},
-	"Go retries later, quorum queue: redelivered then": {"R4.0": retriedAtOnce},
+	"Go retries later, quorum queue: redelivered then": {"R4.0": retriedAtOnce, "R4.2": retriedAtOnce},
 
 	// R4.0 does not find the queue of direct reply-to. Without "/queues/" it accepts the address
 	// but releases the reply.
@@ -348,8 +357,9 @@ var (
 	noneAtAll    = instead{"not delayed", "a long comes at once; a timestamp comes at once; a double comes at once; a symbol comes at once; a string comes at once"}
 	notDelays    = instead{"not delayed", "_AMQ_SCHED_DELIVERY comes at once; ScheduledEnqueueTimeUtc comes at once; " +
 		"x-opt-delivery-time as a property comes at once; x-delay comes at once"}
-	neverGotten = instead{"never received", "the application never gets it"}
-	closed      = instead{"closes the group", "another consumer gets the next message"}
-	bareRefused = instead{"refused", "a bare name is refused: amqp:precondition-failed"}
-	noGroup     = instead{"no groups", "another consumer gets the next message"}
+	retriedUncounted = instead{"at once, not counted", "it comes at once; JMSXDeliveryCount is 1, not 2"}
+	neverGotten      = instead{"never received", "the application never gets it"}
+	closed           = instead{"closes the group", "another consumer gets the next message"}
+	bareRefused      = instead{"refused", "a bare name is refused: amqp:precondition-failed"}
+	noGroup          = instead{"no groups", "another consumer gets the next message"}
 )

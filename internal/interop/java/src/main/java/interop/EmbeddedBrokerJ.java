@@ -16,6 +16,8 @@ public final class EmbeddedBrokerJ {
         String data = Options.of(args, "data").get("data");
         // For ${...} in the configuration.
         System.setProperty("interop.port", args[0]);
+        // Derby starts even for a broker in memory, and would write derby.log to the working directory.
+        System.setProperty("derby.stream.error.method", "java.io.OutputStream.nullOutputStream");
         if (data != null) {
             System.setProperty("qpid.work_dir", data);
             System.setProperty("derby.system.home", data);

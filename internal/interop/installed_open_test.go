@@ -1,0 +1,96 @@
+//go:build interop
+
+package interop
+
+import (
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// temporaryQueue opens a temporary queue on a new connection.
+func (s *site) temporaryQueue(t *testing.T) *opened {
+	t.Helper()
+	o, err := s.openConsumer(t, attaching{from: node{destination: amqpjms.Destination{Kind: amqpjms.TemporaryQueue}}}, 1)
+	require.NoError(t, err)
+	return o
+}
+
+func TestLeaveDeletesTemporaryQueue(t *testing.T) {
+	on(t, func(t *testing.T, s *site) {
+		o := s.temporaryQueue(t)
+		q := node{destination: o.Destination}
+		s.transmit(t, q.destination, text("left behind"))
+		require.NoError(t, o.Leave(patiently(t)))
+
+		// A broker may refuse the link, or create an empty queue of that name.
+		remains := func(c *client) bool {
+			again, err := amqpjms.Consumer{Peer: s.broker.peer, Destination: q.destination}.Open(patiently(t), c.conn, 1, 1)
+			if err != nil {
+				require.ErrorAs(t, err, new(*amqp.Error))
+				return false
+			}
+			r := receiver{Receiver: again.Receiver, tap: c.tap}
+			return r.take(t, 2*time.Second).Message != nil
+		}
+		// Broker-J keeps it until the connection ends.
+		assert.Equal(t, s.broker.product == brokerJ().product, remains(o.client), "the message remains")
+	}, installed()...)
+}
+
+func TestOpenTemporaryQueueOfDetectedPeer(t *testing.T) {
+	on(t, func(t *testing.T, s *site) {
+		s.broker.peer, _ = amqpjms.DetectPeer(s.conn.Properties())
+		o := s.temporaryQueue(t)
+		s.transmit(t, o.Destination, text("reply"))
+		assert.Equal(t, "reply", o.next(t).Value)
+	}, installed()...)
+}
+
+// ActiveMQ Classic opens the second connection, without its name, and then closes it.
+func TestOpenWithClientIDInUse(t *testing.T) {
+	s := installedActiveMQ().site(t)
+	a := s.own(t)
+	_, err := s.broker.tryConnect(t, s.hostPort, a.clientID)
+	require.NoError(t, err)
+	conn, err := amqp.Dial(patiently(t), s.url(), &amqp.ConnOptions{SASLType: s.broker.sasl(), ContainerID: a.clientID})
+	require.NoError(t, err)
+	defer conn.Close()
+	peer, _ := amqpjms.DetectPeer(conn.Properties())
+	_, err = a.consumer(peer).Open(patiently(t), conn, 1, 1)
+	assert.ErrorContains(t, err, "already connected")
+}
+
+func TestOpenWithWrongPassword(t *testing.T) {
+	b := installedArtemis()
+	hostPort := b.start(t)
+	b.password = "wrong"
+	_, err := b.tryConnect(t, hostPort, "")
+	assert.ErrorContains(t, err, "SASL PLAIN auth failed")
+}
+
+// Each consumer takes a session. Leave makes room; at one too many, go-amqp closes the connection.
+func TestOpenAtSessionLimit(t *testing.T) {
+	limits := map[string]int{rabbit: 64, brokerJ().product: 256}
+	on(t, func(t *testing.T, s *site) {
+		c := amqpjms.Consumer{Peer: s.broker.peer, Destination: s.node(t, "queue").destination}
+		open := func() (*amqpjms.OpenConsumer, error) { return c.Open(patiently(t), s.conn, 1, -1) }
+		var last *amqpjms.OpenConsumer
+		var err error
+		for n := 2; n <= limits[s.broker.product]; n++ { // the site has the first
+			last, err = open()
+			require.NoError(t, err, "session %d", n)
+		}
+		require.NoError(t, last.Leave(patiently(t)))
+		_, err = open()
+		require.NoError(t, err)
+		_, err = open()
+		require.ErrorContains(t, err, "channel max")
+		_, err = s.session.NewSender(patiently(t), "", nil)
+		assert.ErrorAs(t, err, new(*amqp.ConnError))
+	}, installedBrokerJ(), installedRabbitMQ())
+}
