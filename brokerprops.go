@@ -134,6 +134,13 @@ func (t traces) checkBytes() error {
 		"not the bytes that the sender compressed (" + propertyCompressed + "): turn off compressLargeMessage in Artemis's core client")}
 }
 
+func (v View) checkBytes() error {
+	if v.raw != nil {
+		return v.raw.traces().checkBytes()
+	}
+	return tracesOf(v.message()).checkBytes()
+}
+
 // bytesLen returns the length of a BytesMessage that more bytes continue.
 func (b Body) bytesLen(more int) Opt[int] {
 	if b.Kind() != BytesMessage {

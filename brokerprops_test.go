@@ -147,3 +147,22 @@ func TestCheckBrokerPropertiesAndQuotas(t *testing.T) {
 		}
 	}
 }
+
+func TestCutBytesAreAnError(t *testing.T) {
+	for written, damaged := range map[int64]bool{1: true, 2: false, 300_000: true} {
+		m := &amqp.Message{ApplicationProperties: compressionMarks(written), Data: [][]byte{{1, 2}}}
+		encoded, err := m.MarshalBinary()
+		require.NoError(t, err)
+		var raw RawMessage
+		require.NoError(t, raw.Parse(encoded))
+		for _, v := range []View{Consumer{}.View(m, time.Time{}), Consumer{}.ViewRaw(&raw, time.Time{})} {
+			for _, read := range []func() ([]byte, error){v.Bytes, v.Payload} {
+				_, err := read()
+				assert.Equal(t, damaged, err != nil, "2 of %d bytes: %v", written, err)
+			}
+			b, err := v.Body()
+			require.NoError(t, err)
+			assert.Equal(t, m.Data, b.Data, "Body returns what arrived")
+		}
+	}
+}

@@ -476,9 +476,13 @@ func (v View) Text() (Opt[string], error) {
 	return b.Text()
 }
 
-// Bytes returns the bytes of a BytesMessage; see [Body.Bytes].
+// Bytes returns the bytes of a BytesMessage; see [Body.Bytes]. Bytes that Artemis's core client
+// compressed are an error unless they arrive whole. [View.Body] returns what has arrived.
 func (v View) Bytes() ([]byte, error) {
 	b, err := v.bodyWith(wire.Binary, wire.Array)
+	if err == nil {
+		err = v.checkBytes()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -513,9 +517,12 @@ func (v View) Object() (any, error) {
 	return b.Object()
 }
 
-// Payload returns the message's bytes; see [Body.Payload].
+// Payload returns the message's bytes; see [Body.Payload], and [View.Bytes] for compressed ones.
 func (v View) Payload() ([]byte, error) {
 	b, err := v.bodyWith(wire.String, wire.Symbol, wire.Binary, wire.Array)
+	if err == nil {
+		err = v.checkBytes()
+	}
 	if err != nil {
 		return nil, err
 	}

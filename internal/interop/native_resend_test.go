@@ -48,6 +48,8 @@ func (p nativePair) compressed(t *testing.T) {
 			require.Equal(t, true, m.ApplicationProperties["_AMQ_LARGE_COMPRESSED"])
 			if b.kind == "bytes" {
 				assert.Regexp(t, "^x{1,999}$", string(m.GetData()), "inflated, and cut")
+				_, err := m.view.Bytes()
+				assert.ErrorContains(t, err, "compressed")
 				for way, again := range p.copies(t, m, q) {
 					assert.Contains(t, fmt.Sprint(must(amqpjms.CheckMessage(again, p.broker.peer))), "not the bytes", way)
 				}
