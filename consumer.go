@@ -91,7 +91,7 @@ func (o *OpenConsumer) attach(ctx context.Context, l Link, options *amqp.Receive
 			return refuse("consumer", kind.String(), noAddress)
 		}
 	}
-	if o.Receiver, err = o.session.NewReceiver(ctx, l.Address, options); err != nil {
+	if o.Receiver, err = newReceiver(ctx, o.session, l, options); err != nil {
 		return err
 	}
 	refused := func(filter string) bool { return o.Receiver.LinkSourceFilterValue(filter) == nil } // [amqp 3.5.1]
