@@ -10,6 +10,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"net"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -249,12 +250,13 @@ func TestCharRewriterUnfinished(t *testing.T) {
 		require.True(t, bytes.Equal(after(t, s.String()), got), n)
 		require.Equal(t, want, counts, n)
 
-		c := (&CharRewriter{}).Wrap(&piecesConn{b: before(t, s.String()), piece: atOnce}).(*charConn)
+		c := (&CharRewriter{}).Wrap(&piecesConn{b: before(t, s.String()), piece: atOnce})
 		b := make([]byte, s.Len())
 		_, err := c.Read(b)
 		require.NoError(t, err)
-		require.Equal(t, 128, len(c.free)+c.followed, "states are used again")
-		require.Less(t, cap(c.keys), 2*1024)
+		state := reflect.ValueOf(c).Elem()
+		require.Equal(t, 128, state.FieldByName("free").Len()+int(state.FieldByName("followed").Int()), "states are used again")
+		require.Less(t, state.FieldByName("keys").Cap(), 2*1024)
 	}
 }
 
@@ -699,10 +701,16 @@ func BenchmarkConnRewrite(b *testing.B) {
 		measure(b, "ConnRewrite/"+c.name, "amqpjms", func(b *testing.B) {
 			frame := unhexed(b, marks().Replace(frame1(b, 0, oneFrame+c.payload)))
 			b.SetBytes(int64(len(frame)))
-			conn := &charConn{counts: &CharRewriter{}, layer: layerAMQP}
+			conn := new(CharRewriter).Wrap(filledConn{})
+			must(conn.Read(unhexed(b, amqpHeader)))
 			for b.Loop() {
-				conn.rewrite(frame)
+				must(conn.Read(frame))
 			}
 		})
 	}
 }
+
+// A filledConn reads what the buffer already holds.
+type filledConn struct{ net.Conn }
+
+func (filledConn) Read(b []byte) (int, error) { return len(b), nil }

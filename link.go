@@ -459,7 +459,7 @@ func readAttach(r *wire.Reader) (l Link) {
 				l.readTerminus(r, field)
 			})
 		case field == 12:
-			l.DesiredCapabilities = readSymbols(r)
+			l.DesiredCapabilities = r.Symbols()
 		default:
 			r.Skip()
 		}
@@ -505,7 +505,7 @@ func (l *Link) readTerminus(r *wire.Reader, field int) {
 	case 7:
 		l.readFilters(r)
 	case fieldCapabilities:
-		l.Capabilities = readSymbols(r)
+		l.Capabilities = r.Symbols()
 	default:
 		r.Skip()
 	}
@@ -537,25 +537,6 @@ func (l *Link) readFilters(r *wire.Reader) {
 		}
 	}
 	r.Leave(outer)
-}
-
-// readSymbols reads an array of symbols, or a single one [amqp 1.7].
-func readSymbols(r *wire.Reader) []string {
-	if r.Next() != wire.Array {
-		return []string{string(r.Symbol())}
-	}
-	outer, constructor, n := r.Array()
-	symbols := make([]string, 0, n) // never more than there are bytes
-	for range n {
-		e := r.Element(constructor)
-		s := string(e.Symbol())
-		if e.Err() != nil {
-			break
-		}
-		symbols = append(symbols, s)
-	}
-	r.Leave(outer)
-	return symbols
 }
 
 // ReceiverOptions returns the link as options for go-amqp's Session.NewReceiver, whose source is

@@ -851,3 +851,22 @@ func (r *Reader) Value() []byte {
 	}
 	return r.Since(start)
 }
+
+// Symbols reads an array of symbols, or a single one [amqp 1.7].
+func (r *Reader) Symbols() []string {
+	if r.Next() != Array {
+		return []string{string(r.Symbol())}
+	}
+	outer, constructor, n := r.Array()
+	symbols := make([]string, 0, n) // never more than there are bytes
+	for range n {
+		e := r.Element(constructor)
+		s := string(e.Symbol())
+		if e.Err() != nil {
+			break
+		}
+		symbols = append(symbols, s)
+	}
+	r.Leave(outer)
+	return symbols
+}

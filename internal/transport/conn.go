@@ -1,0 +1,125 @@
+// Package transport has wrappers for the net.Conn of a go-amqp connection, above TLS.
+//
+// go-amqp decodes every message, and closes the link or panics where it cannot. A [Conn] therefore
+// hides messages from it: go-amqp sends and receives only data sections, the envelope, and their
+// content is the message on the wire.
+package transport
+
+import (
+	"bufio"
+	"net"
+	"sync"
+	"time"
+)
+
+const (
+	// Overhead is the number of bytes by which the envelope makes a received frame longer. Conn
+	// announces a max-frame-size that is lower by as much than that of go-amqp.
+	Overhead = 8
+
+	// MinFrame is the smallest max-frame-size [amqp 2.7.1].
+	MinFrame = 512
+
+	// closeLimit is how long Close waits to flush, and for the peer's close.
+	closeLimit = time.Second
+)
+
+// A Conn carries messages in envelopes, gathers frames into few writes, and keeps go-amqp from
+// deleting durable subscriptions. Its first error is final, even a timeout.
+type Conn struct {
+	net.Conn
+	in reader
+
+	over     chan struct{} // closed when the peer has closed, or the connection has failed
+	markOver func()
+	flushed  chan struct{} // closed when the flusher has ended
+
+	mu       sync.Mutex // guards the fields below
+	filled   sync.Cond  // the flusher has work
+	drained  sync.Cond  // out has room
+	out      []byte     // frames that wait for the flusher
+	deadline time.Time  // of writes
+	links    map[linkKey]*Link
+	saidBye  bool // a close frame was written
+	closing  bool
+	err      error
+	peer     Peer
+}
+
+// A Peer holds what the other side said in the handshake, and go-amqp does not show.
+type Peer struct {
+	Capabilities []string // offered in its open
+	Sessions     int      // channel-max plus one
+	MaxFrame     uint32
+	Unauthorized bool // its SASL outcome refused the credentials
+}
+
+// Wrap returns a connection for amqp.NewConn. A received frame of more than maxFrame bytes is an
+// error, and of a message only maxMessage bytes are kept; see [Open].
+func Wrap(conn net.Conn, maxFrame, maxMessage int) *Conn {
+	c := &Conn{Conn: conn, over: make(chan struct{}), flushed: make(chan struct{}), links: map[linkKey]*Link{}}
+	c.in = reader{from: bufio.NewReaderSize(conn, 2*maxFrame), maxFrame: maxFrame, maxMessage: maxMessage, sizes: map[linkKey]int64{}}
+	c.markOver = sync.OnceFunc(func() { close(c.over) })
+	c.filled.L, c.drained.L = &c.mu, &c.mu
+	go c.flush()
+	return c
+}
+
+// Peer returns what is known of the peer so far.
+func (c *Conn) Peer() Peer {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.peer
+}
+
+// SetDeadline sets the deadline of reads and writes.
+func (c *Conn) SetDeadline(t time.Time) error {
+	_ = c.SetWriteDeadline(t) // cannot fail
+	return c.SetReadDeadline(t)
+}
+
+// SetWriteDeadline sets the deadline of the frames that are not yet on their way.
+func (c *Conn) SetWriteDeadline(t time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.deadline = t
+	return nil
+}
+
+// Close flushes and closes the connection. After a close frame it waits for that of the peer, which
+// has then read everything and freed the client id. It waits for at most a second.
+func (c *Conn) Close() error {
+	defer time.AfterFunc(closeLimit, c.Abort).Stop()
+	c.mu.Lock()
+	c.closing = true
+	saidBye := c.saidBye
+	c.mu.Unlock()
+	c.filled.Signal()
+	<-c.flushed
+	if saidBye {
+		<-c.over
+	}
+	c.Abort()
+	return nil
+}
+
+// Abort closes the connection at once.
+func (c *Conn) Abort() { _ = c.fail(net.ErrClosed) }
+
+// fail ends the connection, which unblocks all its users, and returns its first error.
+func (c *Conn) fail(err error) error {
+	c.mu.Lock()
+	first := c.err == nil
+	if first {
+		c.err = err
+	}
+	err = c.err
+	c.mu.Unlock()
+	if first {
+		c.filled.Signal()
+		c.drained.Broadcast()
+		c.markOver()
+		_ = c.Conn.Close() // err says more
+	}
+	return err
+}

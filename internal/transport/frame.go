@@ -1,0 +1,174 @@
+package transport
+
+import (
+	"encoding/binary"
+	"fmt"
+	"maps"
+
+	"github.com/amqpjms/amqpjms/internal/wire"
+)
+
+// headSize is the size of a protocol header [amqp 2.2] and of a frame header [amqp 2.3.1].
+const headSize = 8
+
+// Descriptors of performatives [amqp 2.7] [amqp 5.3.3] and sections [amqp 3.2].
+const (
+	performOpen        = 0x10
+	performAttach      = 0x12
+	performTransfer    = 0x14
+	performDetach      = 0x16
+	performEnd         = 0x17
+	performClose       = 0x18
+	performSASLOutcome = 0x44
+
+	sectionData  = 0x75
+	sectionValue = 0x77
+)
+
+// Positions of fields in performatives.
+const (
+	openMaxFrame   = 2
+	openChannelMax = 3
+	openOffered    = 7
+
+	attachName   = 0
+	attachHandle = 1
+	attachSource = 5
+
+	transferHandle  = 0
+	transferID      = 1
+	transferSettled = 4
+	transferMore    = 5
+	transferAborted = 9
+
+	detachHandle = 0
+	detachClosed = 1
+
+	sourceDurable = 1
+	outcomeCode   = 0
+)
+
+func isProtocolHeader(b []byte) bool { return len(b) >= headSize && string(b[:4]) == "AMQP" }
+
+// A linkKey identifies a link in one direction of a connection.
+type linkKey struct {
+	channel uint16
+	handle  uint32
+}
+
+// deleteChannel deletes the entries of a session.
+func deleteChannel[V int64 | *Link](m map[linkKey]V, channel uint16) {
+	maps.DeleteFunc(m, func(key linkKey, _ V) bool { return key.channel == channel })
+}
+
+// A frame is a parsed frame, which aliases its bytes. A getter that meets a wrong type sets err.
+type frame struct {
+	kind         byte // 0 AMQP, 1 SASL
+	channel      uint16
+	code         uint64 // 0 for a heartbeat
+	performative []byte // nil after a field has changed
+	fields       [14][]byte
+	count        int
+	payload      []byte
+	err          error
+}
+
+// parse reads a whole frame. It finds the fields only of the performatives that are named above.
+func (f *frame) parse(b []byte) {
+	f.kind, f.channel = b[5], binary.BigEndian.Uint16(b[6:])
+	f.code, f.performative, f.count, f.payload, f.err = 0, b[:0], 0, nil, nil
+	start := 4 * int(b[4])
+	if start < headSize || start > len(b) {
+		f.err = fmt.Errorf("body starts at byte %d, want %d to %d", start, headSize, len(b))
+		return
+	}
+	if f.performative = b[start:]; start == len(b) {
+		return
+	}
+	r := wire.NewReader(b[start:])
+	code, symbol := r.Descriptor()
+	// go-amqp looks only at the lowest byte, and would take a larger code for a transfer.
+	if symbol != nil || code > 0xff {
+		f.err = fmt.Errorf("unsupported descriptor of a performative: %.32x", r.Since(0))
+		return
+	}
+	switch f.code = code; code {
+	case performOpen, performAttach, performTransfer, performDetach, performSASLOutcome:
+		outer, n := r.Fields(len(f.fields))
+		for i := range n {
+			f.fields[i] = r.Value()
+		}
+		r.Leave(outer)
+		f.count, f.performative, f.payload = n, r.Since(0), r.Remaining()
+	}
+	f.check(&r)
+}
+
+func (f *frame) check(r *wire.Reader) {
+	if err := r.Err(); err != nil && f.err == nil {
+		f.err = fmt.Errorf("performative %#x: %w", f.code, err.Err)
+	}
+}
+
+// has reports whether a field is present and not null.
+func (f *frame) has(i int) bool {
+	return f.err == nil && i < f.count && wire.TypeOf(f.fields[i][0]) != wire.Null
+}
+
+// flag returns a boolean field, false if it is absent.
+func (f *frame) flag(i int) bool {
+	if !f.has(i) {
+		return false
+	}
+	r := wire.NewReader(f.fields[i])
+	defer f.check(&r)
+	return r.Boolean()
+}
+
+// number returns a ubyte, ushort or uint field.
+func (f *frame) number(i int, absent uint32) uint32 {
+	if !f.has(i) {
+		return absent
+	}
+	r := wire.NewReader(f.fields[i])
+	defer f.check(&r)
+	switch r.Next() {
+	case wire.Ubyte:
+		return uint32(r.Ubyte())
+	case wire.Ushort:
+		return uint32(r.Ushort())
+	}
+	return r.Uint()
+}
+
+// link returns the link whose handle is in a field.
+func (f *frame) link(handle int) linkKey { return linkKey{f.channel, f.number(handle, 0)} }
+
+// set replaces a field by an encoded value.
+func (f *frame) set(i int, value []byte) {
+	for ; f.count <= i; f.count++ {
+		f.fields[f.count] = wire.AppendNull(nil)
+	}
+	f.fields[i], f.performative = value, nil
+}
+
+func (f *frame) setFlag(i int, v bool) { f.set(i, wire.AppendBoolean(nil, v)) }
+
+// appendHead appends the frame up to its payload, with prefix before that and without an extended
+// header, which go-amqp cannot skip.
+func (f *frame) appendHead(b, prefix []byte) []byte {
+	start := len(b)
+	b = binary.BigEndian.AppendUint16(append(b, 0, 0, 0, 0, headSize/4, f.kind), f.channel)
+	if b = append(b, f.performative...); f.performative == nil {
+		b = wire.AppendDescriptor(b, f.code)
+		list := len(b)
+		b = wire.Begin(b)
+		for _, field := range f.fields[:f.count] {
+			b = append(b, field...)
+		}
+		b = wire.End(b, list, wire.List, f.count)
+	}
+	b = append(b, prefix...)
+	binary.BigEndian.PutUint32(b[start:], uint32(len(b)-start+len(f.payload)))
+	return b
+}
