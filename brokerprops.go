@@ -23,15 +23,17 @@ const (
 type history uint8
 
 const (
-	wasDelivered history = 1 << iota
-	wasScheduled         // ActiveMQ Classic has run its schedule
-	wasUnpacked          // the body is not in the form that Artemis's core client gave it
+	wasDelivered  history = 1 << iota
+	wasScheduled          // ActiveMQ Classic has run its schedule
+	wasUnpacked           // the body is not in the form that Artemis's core client gave it
+	wasRedirected         // a Client sends it on to a destination
+	wasGivenUp            // it is a dead letter
 )
 
 // A brokerProperty is a name by which a broker skips, drops, delays, routes or decodes a message.
 type brokerProperty struct {
 	name       string
-	staleAfter history // 0 if it always stays, as applications set it on purpose
+	staleAfter history
 	product    string
 	effect     string // for Check
 }
@@ -44,16 +46,16 @@ var (
 		{propertyCompressed, wasUnpacked, productArtemis, "a core consumer throws unless the body is compressed"},                     // ClientConsumerImpl
 		{propertyLargeSize, wasUnpacked, productArtemis, "a core consumer takes it for the size of a large body"},                     // ClientLargeMessageImpl
 		{"JMSXGroupFirstForConsumer", wasDelivered, productArtemis, "the next consumer takes the message for its first of the group"}, // QueueImpl
-		{"_AMQ_DUPL_ID", 0, productArtemis, "the message is accepted and dropped if its address has seen the value"},                  // AMQPMessage
-		{"_AMQ_LVQ_NAME", 0, productArtemis, "a last-value queue drops the waiting message with the same value"},                      // AMQPMessage
+		{"_AMQ_DUPL_ID", wasRedirected, productArtemis, "the message is accepted and dropped if its address has seen the value"},      // AMQPMessage
+		{"_AMQ_LVQ_NAME", wasGivenUp, productArtemis, "a last-value queue drops the waiting message with the same value"},             // AMQPMessage
 	}
 	brokerAnnotations = [...]brokerProperty{
-		{"x-opt-delivery-repeat", wasScheduled, productActiveMQ, startsSchedule},                        // InboundTransformer
-		{"x-opt-delivery-period", wasScheduled, productActiveMQ, startsSchedule},                        // InboundTransformer
-		{"x-opt-delivery-cron", wasScheduled, productActiveMQ, startsSchedule},                          // InboundTransformer
-		{"x-opt-routing-type", 0, productArtemis, "overrides " + AnnotationDestination + " in routing"}, // AMQPMessage
-		{"x-qpid-not-valid-before", 0, productBrokerJ, "treated as a delivery time"},                    // MessageMetaData_1_0
-		{"x-cc", 0, productRabbitMQ, "each send also routes the message by these keys"},                 // mc_amqp
+		{"x-opt-delivery-repeat", wasScheduled, productActiveMQ, startsSchedule},                                    // InboundTransformer
+		{"x-opt-delivery-period", wasScheduled, productActiveMQ, startsSchedule},                                    // InboundTransformer
+		{"x-opt-delivery-cron", wasScheduled, productActiveMQ, startsSchedule},                                      // InboundTransformer
+		{"x-opt-routing-type", wasRedirected, productArtemis, "overrides " + AnnotationDestination + " in routing"}, // AMQPMessage
+		{"x-qpid-not-valid-before", wasGivenUp, productBrokerJ, "treated as a delivery time"},                       // MessageMetaData_1_0
+		{"x-cc", wasRedirected, productRabbitMQ, "each send also routes the message by these keys"},                 // mc_amqp
 	}
 )
 
@@ -72,11 +74,11 @@ func (h history) outdatesProperty(name string) bool {
 	return false
 }
 
-// mayBeStale reports whether a message has an application property that can be stale. Few have, and
-// the others need no history.
+// mayBeStale reports whether a message has an application property that can be stale in any send. Few
+// have, and the others need no history.
 func mayBeStale(has func(name string) bool) bool {
 	for i := range brokerProperties {
-		if p := &brokerProperties[i]; p.staleAfter != 0 && has(p.name) {
+		if p := &brokerProperties[i]; p.staleAfter < wasRedirected && has(p.name) {
 			return true
 		}
 	}
@@ -240,7 +242,11 @@ func (m *RawMessage) appendStale(annotations, properties []Entry, to *Peer, dela
 	if !mayBeStale(m.mentions) {
 		return annotations, properties
 	}
-	h := m.traces().history(to, delayed)
+	return m.appendOutdated(annotations, properties, m.traces().history(to, delayed))
+}
+
+// appendOutdated appends the entries of a Change that remove what h outdates.
+func (m *RawMessage) appendOutdated(annotations, properties []Entry, h history) (_, _ []Entry) {
 	for _, p := range &brokerProperties {
 		if h.outdates(&p) && m.trace(p.name).Exists() {
 			properties = append(properties, Entry{Name: p.name})

@@ -31,6 +31,15 @@ type Message struct {
 	// body only once. They continue Body, which must be data, a binary or a string, and for a
 	// string must be valid UTF-8.
 	More int
+
+	// MessageID, unless it is zero, replaces the id of the stamp. A message that is sent again with the
+	// same id can be recognized as a duplicate.
+	MessageID ID `json:",omitzero"`
+}
+
+// NewText returns a TextMessage. Invalid UTF-8 is an error when it is sent.
+func NewText(text string) *Message {
+	return &Message{Body: Body{Annotation: int8(TextMessage), Value: text}}
 }
 
 // SetField sets the field for a property, by the rules of [Editor.SetProperties], and reports
@@ -229,7 +238,7 @@ func (m *Message) appendFields(b []byte, s *Stamp, replyTo string, body *Body) [
 			mark()
 		}
 	}
-	id(s.MessageID)
+	id(cmp.Or(m.MessageID, s.MessageID))
 	if field(s.UserID != "") {
 		b = wire.AppendBinary(b, s.UserID)
 		mark()

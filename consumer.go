@@ -33,15 +33,10 @@ func (c Consumer) Open(ctx context.Context, conn *amqp.Conn, k int, credit int32
 	if err := openingError(ctx, conn); err != nil {
 		return nil, err
 	}
-	l, err := c.link(k)
+	l, options, err := c.receiverOptions(k, credit)
 	if err != nil {
 		return nil, err
 	}
-	options, err := l.ReceiverOptions()
-	if err != nil {
-		return nil, err
-	}
-	options.Credit = credit
 	session, err := goamqp.NewSession(ctx, conn)
 	if err != nil {
 		return nil, err
@@ -55,6 +50,20 @@ func (c Consumer) Open(ctx context.Context, conn *amqp.Conn, k int, credit int32
 		return nil, err
 	}
 	return o, nil
+}
+
+// receiverOptions returns the consumer's link, also as options for go-amqp.
+func (c Consumer) receiverOptions(k int, credit int32) (Link, *amqp.ReceiverOptions, error) {
+	l, err := c.link(k)
+	if err != nil {
+		return Link{}, nil, err
+	}
+	options, err := l.ReceiverOptions()
+	if err != nil {
+		return Link{}, nil, err
+	}
+	options.Credit = credit
+	return l, options, nil
 }
 
 // openingError returns the peer's reason if it opened the connection only to close it, as ActiveMQ does

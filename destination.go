@@ -72,6 +72,9 @@ type Destination struct {
 	Address string
 }
 
+// Named returns the destination of this kind with a name, as in Queue.Named("prices").
+func (k DestinationKind) Named(name string) Destination { return Destination{Kind: k, Name: name} }
+
 // IsZero reports whether there is no destination.
 func (d Destination) IsZero() bool { return d == Destination{} }
 

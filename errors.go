@@ -85,6 +85,11 @@ func (e *ValueError) Error() string {
 
 func (e *ValueError) Unwrap() error { return e.Err }
 
+// invalid returns a ValueError.
+func invalid(what, value, why string) error {
+	return &ValueError{What: what, Value: value, Err: errors.New(why)}
+}
+
 // quote quotes s for an error, truncated to 64 bytes.
 func quote[T string | []byte](s T) string {
 	const most = 64

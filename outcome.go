@@ -100,9 +100,6 @@ func (o Outcome) settle(ctx context.Context, r source, m *amqp.Message) error {
 	return &ValueError{What: "outcome", Value: strconv.Itoa(int(o)), Err: errors.New("want 1 to 5")}
 }
 
-// propertyDeadLetterReason says why a message was given up.
-const propertyDeadLetterReason = "DeadLetterReason"
-
 // rejection returns the error of the rejected outcome for a message that failed.
 func (p *Peer) rejection(cause error) *amqp.Error {
 	e := &amqp.Error{Condition: amqp.ErrCondInternalError, Description: summary(cause)}

@@ -73,6 +73,14 @@ type View struct {
 	at      *reception    // nil for the zero Consumer
 }
 
+// Encoded returns the bytes of a view of an encoded message, which it aliases, and nil for any other.
+func (v View) Encoded() []byte {
+	if v.raw == nil {
+		return nil
+	}
+	return slices.Clip(v.raw.msg)
+}
+
 // message returns the decoded message, which is empty in the zero View.
 func (v View) message() *amqp.Message {
 	if v.Message == nil {

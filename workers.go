@@ -8,6 +8,8 @@ import (
 	"log/slog"
 	"math"
 	"runtime/debug"
+	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -93,27 +95,31 @@ func (w *Workers) run(ctx context.Context, link workSource, handle func(context.
 	return (&workRun{Workers: w, policy: w, link: link, handle: handle}).run(ctx)
 }
 
-func (w *Workers) check() error {
-	wrong := func(what string, value any, why string) error {
-		return &ValueError{What: "workers: " + what, Value: fmt.Sprint(value), Err: errors.New(why)}
+// check returns an error for a setting, which the user has made in a struct of the named type.
+func (w *Workers) check(in string) error {
+	wrong := func(field, value, why string) error {
+		return invalid("workers: "+strings.ToLower(field), value, why+" ("+in+"."+field+")")
 	}
 	switch {
 	case w.Handlers < 1:
-		return wrong("handlers", w.Handlers, "want at least 1 (Workers.Handlers)")
+		return wrong("Handlers", strconv.Itoa(w.Handlers), "want at least 1")
 	case w.Held < w.Handlers:
-		return wrong("held", w.Held, "fewer than Handlers (Workers.Held)")
+		return wrong("Held", strconv.Itoa(w.Held), "fewer than Handlers")
 	case w.Held > math.MaxInt32:
-		return wrong("held", w.Held, "more than a link's credit (Workers.Held)")
+		return wrong("Held", strconv.Itoa(w.Held), "more than a link's credit")
 	case w.Retries < 0:
-		return wrong("retries", w.Retries, "negative (Workers.Retries)")
+		return wrong("Retries", strconv.Itoa(w.Retries), "negative")
 	case w.Grace < 0:
-		return wrong("grace", w.Grace, "negative (Workers.Grace)")
+		return wrong("Grace", w.Grace.String(), "negative")
 	}
 	return nil
 }
 
 func (w *Workers) key(v View) (k GroupKey, err error) {
-	if w.Key == nil {
+	switch {
+	case w.Key == nil && v.raw != nil:
+		return v.raw.GroupKey(GroupIDHeader)
+	case w.Key == nil:
 		return GroupKeyOf(v.Message, GroupIDHeader)
 	}
 	defer recoverTo(&err)
@@ -124,6 +130,10 @@ func (w *Workers) backoff(n int) time.Duration {
 	if w.Backoff != nil {
 		return w.Backoff(n)
 	}
+	return defaultBackoff(n)
+}
+
+func defaultBackoff(n int) time.Duration {
 	return min(100*time.Millisecond<<min(n-1, 10), 10*time.Second)
 }
 

@@ -66,7 +66,7 @@ type workRun struct {
 }
 
 func (r *workRun) run(ctx context.Context) error {
-	if err := r.check(); err != nil {
+	if err := r.check("Workers"); err != nil {
 		return err
 	}
 	if r.handle == nil {

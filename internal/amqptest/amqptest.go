@@ -1,6 +1,6 @@
 // Package amqptest has a small in-memory AMQP 1.0 broker for tests. It records the frames that its
 // clients send, and supports queues, topics, subscriptions and temporary destinations like a JMS
-// broker. It settles what it receives, ignores selectors and has no SASL.
+// broker. It settles what it receives and ignores selectors.
 package amqptest
 
 import (
@@ -22,6 +22,9 @@ type Broker struct {
 
 	// Outcome returns the encoded delivery state for a received message. If nil, it is accepted.
 	Outcome func(address string, message []byte) []byte
+
+	// Password, unless it is "", is the one that SASL PLAIN must give.
+	Password string
 
 	mu          sync.Mutex
 	connections int
@@ -204,6 +207,12 @@ func (c *connection) serve(there net.Conn) {
 		return
 	}
 	c.out <- slices.Clone(head)
+	if head[4] == protocolSASL {
+		if c.authenticate(there) {
+			c.serve(there)
+		}
+		return
+	}
 	for {
 		if _, err := io.ReadFull(there, head); err != nil {
 			return

@@ -1,0 +1,221 @@
+package amqpjms
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/Azure/go-amqp"
+)
+
+// ClientOptions are the settings of a [Client]. The zero ClientOptions suits most services.
+type ClientOptions struct {
+	// ClientID is JMS's client id, which a durable subscription needs unless it is shared.
+	ClientID string
+
+	// Failover has further URLs. One without a user has that of the first URL, if both have the same
+	// scheme.
+	Failover []string
+
+	// Peer describes the broker. If zero, it is detected, which does not work for [ServiceBus].
+	Peer Peer
+
+	// Conn sets TLS, SASL and the virtual host. A connection that is silent for its IdleTimeout counts
+	// as lost; 0 means 30 s. Its MaxFrameSize can be up to 16 MiB.
+	Conn amqp.ConnOptions
+
+	// DialContext opens a connection, below TLS. If nil, a net.Dialer does.
+	DialContext func(ctx context.Context, network, address string) (net.Conn, error)
+
+	// MaxMessageSize limits the bytes of a received message; 0 means 256 MiB.
+	MaxMessageSize int
+
+	// Correlation chooses the correlation id of [Client.Reply].
+	Correlation Correlation
+
+	// AssumeScheduler skips the test of ActiveMQ Classic's scheduler before the first delayed message.
+	// The test needs the permission to use a temporary queue.
+	AssumeScheduler bool
+
+	Logger *slog.Logger // if nil, slog.Default()
+}
+
+// A Client sends and consumes messages over one connection, and reconnects when that is lost. It sets
+// the Peer of each Producer and Consumer to its own. go-amqp never decodes its messages, so none can
+// end a link. Methods are safe for concurrent use; docs/services.md says what they guarantee.
+type Client struct {
+	options   ClientOptions
+	log       *slog.Logger
+	endpoints []endpoint
+	requests  sync.Map  // has a key for each ID that a Request waits for
+	buffers   sync.Pool // of *[]byte, for encoding
+
+	// Close first ends consuming and then, when the handlers have finished, life.
+	life, consuming context.Context
+	end             context.CancelCauseFunc
+	stopConsuming   func()
+	consumers       sync.WaitGroup // calls of Consume
+	maintainer      sync.WaitGroup
+
+	mu            sync.Mutex    // guards the fields below
+	conn          *connection   // the last one, which may be lost
+	replaced      chan struct{} // closed when conn is replaced
+	outage        error         // why the last attempt to connect failed
+	subscriptions map[subscriptionKey]*subscription
+}
+
+var errClientClosed = fmt.Errorf("amqpjms: the Client is closed: %w", net.ErrClosed)
+
+// Dial connects to a broker at amqp://[USER:PASSWORD@]HOST[:PORT], or amqps:// for TLS. o may be nil.
+// Dial fails if no URL answers or the credentials are wrong. While the client id is in use it tries
+// again, until ctx ends. After Dial has returned, ctx has no effect: call [Client.Close].
+func Dial(ctx context.Context, url string, o *ClientOptions) (*Client, error) {
+	c := &Client{replaced: make(chan struct{}), subscriptions: map[subscriptionKey]*subscription{}}
+	c.buffers.New = func() any { return new([]byte) }
+	if err := c.configure(url, *cmp.Or(o, &ClientOptions{})); err != nil {
+		return nil, err
+	}
+	var pause retryPause
+	var inUse error
+	for {
+		conn, err := c.connect(ctx, 0)
+		if err == nil {
+			c.conn = conn
+			break
+		}
+		if !errors.Is(err, errClientIDInUse) {
+			return nil, errors.Join(err, inUse, ctx.Err())
+		}
+		c.log.Warn("amqpjms: waiting for the client id", "error", err)
+		inUse = err
+		pause.wait(ctx)
+	}
+	c.life, c.end = context.WithCancelCause(context.Background())
+	c.consuming, c.stopConsuming = context.WithCancel(c.life)
+	c.maintainer.Go(c.maintain)
+	return c, nil
+}
+
+// maintain replaces each connection that is lost, and closes the last one.
+func (c *Client) maintain() {
+	var pause retryPause
+	for conn := c.last(); conn != nil; conn = c.reconnect(conn.endpoint, &pause) {
+		since := time.Now()
+		select {
+		case <-conn.amqp.Done():
+			c.log.Warn("amqpjms: connection lost", "address", c.endpoints[conn.endpoint].address, "error", conn.amqp.Err())
+		case <-c.life.Done():
+		}
+		conn.close()
+		pause.lasted(time.Since(since))
+	}
+}
+
+// reconnect tries the endpoints, from first on, until one answers. It returns nil if the Client ends.
+func (c *Client) reconnect(first int, pause *retryPause) *connection {
+	for pause.wait(c.life) {
+		conn, err := c.connect(c.life, first)
+		c.mu.Lock()
+		if c.outage = err; err == nil {
+			close(c.replaced)
+			c.conn, c.replaced = conn, make(chan struct{})
+		}
+		c.mu.Unlock()
+		switch {
+		case err == nil:
+			c.log.Info("amqpjms: connected again", "address", c.endpoints[conn.endpoint].address)
+			return conn
+		case errors.Is(err, errUnauthorized):
+			c.log.Error("amqpjms: no longer reconnecting", "error", err)
+			c.end(err)
+		case c.life.Err() == nil:
+			c.log.Warn("amqpjms: cannot connect, will retry", "error", err)
+		}
+	}
+	return nil
+}
+
+func (c *Client) last() *connection {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.conn
+}
+
+// connection waits until the Client is connected.
+func (c *Client) connection(ctx context.Context) (*connection, error) {
+	for {
+		c.mu.Lock()
+		conn, replaced, outage := c.conn, c.replaced, c.outage
+		c.mu.Unlock()
+		switch {
+		case c.life.Err() != nil:
+			return nil, context.Cause(c.life)
+		case ctx.Err() != nil && outage != nil:
+			return nil, fmt.Errorf("%w while not connected: %v", ctx.Err(), outage)
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
+		case !conn.lost():
+			return conn, nil
+		}
+		select {
+		case <-replaced:
+		case <-ctx.Done():
+		case <-c.life.Done():
+		}
+	}
+}
+
+// Connected reports whether the Client has a connection now.
+func (c *Client) Connected() bool { return c.life.Err() == nil && !c.last().lost() }
+
+// Peer returns the broker that the Client is connected to, or was last.
+func (c *Client) Peer() Peer { return c.last().peer }
+
+// Close stops the consumers, lets their handlers finish and send, and closes the connection. Durable
+// subscriptions stay. If ctx ends first, Close cuts the connection and returns ctx.Err(). Later calls
+// of other methods return an error that matches net.ErrClosed. A handler must not wait for Close.
+func (c *Client) Close(ctx context.Context) error {
+	c.mu.Lock() // so that no consumer is added after this
+	c.stopConsuming()
+	c.mu.Unlock()
+	await(ctx, &c.consumers)
+	c.end(errClientClosed)
+	await(ctx, &c.maintainer)
+	c.last().transport.Abort()
+	return ctx.Err()
+}
+
+// A retryPause spaces out attempts to connect or attach. Even the first pause is not 0, so that the
+// broker can take back the messages of a lost link before it serves a new one.
+type retryPause struct{ attempts int }
+
+// wait pauses for a growing, partly random time, and reports whether ctx is still alive.
+func (p *retryPause) wait(ctx context.Context) bool {
+	p.attempts++
+	half := min(defaultBackoff(p.attempts), 5*time.Second) / 2
+	select {
+	case <-time.After(half + rand.N(half)):
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+// lasted shortens the pauses again if the last attempt held for a while.
+func (p *retryPause) lasted(d time.Duration) {
+	if p.attempts = min(p.attempts, 3); d > time.Second {
+		p.attempts = 0
+	}
+}
+
+// isCondition reports whether err holds an error of the peer with one of the conditions.
+func isCondition(err error, conditions ...amqp.ErrCond) bool {
+	var remote *amqp.Error
+	return errors.As(err, &remote) && slices.Contains(conditions, remote.Condition)
+}

@@ -1,0 +1,196 @@
+package amqpjms
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/Azure/go-amqp"
+)
+
+// Unsubscribe deletes a durable subscription with its messages, unless it is shared and has consumers
+// on other connections. from is the Consumer that made it. It is an error if this Client still
+// consumes it, but not if it does not exist.
+func (c *Client) Unsubscribe(ctx context.Context, from Consumer) error {
+	if !from.Durable {
+		return invalid("subscription", quote(from.Subscription), "not durable (Consumer.Durable)")
+	}
+	n, release, err := c.claim(from, true)
+	if err != nil {
+		return err
+	}
+	defer release()
+	k, err := c.connection(ctx)
+	if err != nil {
+		return err
+	}
+	from = k.complete(from)
+	l, options, err := from.receiverOptions(n, -1)
+	if err != nil {
+		return err
+	}
+	o, leave, err := k.receive(ctx, from, l, options)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	k.transport.Link(l.Name).AllowClose()
+	return o.Receiver.Close(ctx)
+}
+
+// complete fills in what the Client knows of a consumer.
+func (k *connection) complete(from Consumer) Consumer {
+	from.Peer, from.ClientID = k.peer, k.client.options.ClientID
+	return from
+}
+
+type subscriptionKey struct {
+	name    string
+	durable bool
+}
+
+// A subscription counts a Client's consumers of one named subscription.
+type subscription struct {
+	topic        Destination
+	selector     string
+	exclusive    bool
+	open, opened int
+}
+
+// claim returns the number of a consumer for [Consumer.Link], and refuses what that leaves to its
+// caller. An exclusive claim admits no other, even if the subscription is shared.
+func (c *Client) claim(from Consumer, exclusive bool) (n int, release func(), err error) {
+	switch {
+	case from.ClientID != "" && from.ClientID != c.options.ClientID:
+		return 0, nil, invalid("client id", quote(from.ClientID), "not that of the connection (ClientOptions.ClientID)")
+	case from.Durable && !from.Shared && c.options.ClientID == "":
+		return 0, nil, invalid("subscription", quote(from.Subscription), "no client id (ClientOptions.ClientID): a durable subscription could not be found again")
+	case from.Destination.isDynamic():
+		return 0, nil, invalid("consumer", from.Destination.Kind.String(), "no name that a sender could learn: use Client.Request")
+	case from.Subscription == "":
+		return 1, func() {}, nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	key, exclusive := subscriptionKey{from.Subscription, from.Durable}, exclusive || !from.Shared
+	s := c.subscriptions[key]
+	switch {
+	case s == nil:
+		s = &subscription{topic: from.Destination, selector: from.Selector, exclusive: exclusive}
+		c.subscriptions[key] = s
+	case s.exclusive || exclusive:
+		return 0, nil, invalid("subscription", quote(key.name), "in use by a consumer of this Client")
+	case s.topic != from.Destination || s.selector != from.Selector:
+		return 0, nil, invalid("subscription", quote(key.name), "in use with another topic or selector")
+	}
+	s.open, s.opened = s.open+1, s.opened+1
+	return s.opened, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if s.open--; s.open == 0 {
+			delete(c.subscriptions, key)
+		}
+	}, nil
+}
+
+// attachUntilDone attaches a consumer and calls use, again and again, until use returns nil or a
+// Permanent error, the peer refuses the link for good, or ctx ends.
+func (c *Client) attachUntilDone(ctx context.Context, from Consumer, o *ConsumeOptions, use func(*connection, Consumer, *OpenConsumer) error) error {
+	n, release, err := c.claim(from, false)
+	if err != nil {
+		return err
+	}
+	defer release()
+	var pause retryPause
+	for existed := false; ; {
+		k, err := c.connection(ctx)
+		if err != nil {
+			return err
+		}
+		from = k.complete(from)
+		l, options, err := o.link(from, n)
+		if err != nil {
+			return err
+		}
+		open, leave, err := k.receive(ctx, from, l, options)
+		if err == nil {
+			since := time.Now()
+			err, existed = use(k, from, open), true
+			leave()
+			pause.lasted(time.Since(since))
+			if permanent, ok := err.(*permanentError); ok {
+				return permanent.error
+			} else if err == nil {
+				return nil
+			}
+		} else if ctx.Err() == nil && !k.lost() && isRefusal(err, existed) {
+			return fmt.Errorf("amqpjms: consume from %v: %w", from.Destination, err)
+		}
+		if ctx.Err() == nil && !k.lost() {
+			c.log.WarnContext(ctx, "amqpjms: consumer detached, will retry", "source", from.Destination.String(), "error", err)
+			pause.wait(ctx)
+		}
+	}
+}
+
+// isRefusal reports whether another attach would fail too. A source that existed may be missing only
+// while its broker starts.
+func isRefusal(err error, existed bool) bool {
+	return !endsLink(err) && !errors.As(err, new(*amqp.Error)) ||
+		isCondition(err, amqp.ErrCondInvalidField, amqp.ErrCondUnauthorizedAccess, amqp.ErrCondNotImplemented, amqp.ErrCondDecodeError) ||
+		isCondition(err, amqp.ErrCondNotFound) && !existed
+}
+
+// link returns the link of consumer number n, or an error if it would miss or lose messages.
+func (o *ConsumeOptions) link(from Consumer, n int) (Link, *amqp.ReceiverOptions, error) {
+	l, options, err := from.receiverOptions(n, -1)
+	if err != nil {
+		return Link{}, nil, err
+	}
+	problems := from.sourceProblems()
+	if !from.AnySelector {
+		problems = from.Check()
+	}
+	for _, p := range problems {
+		err = errors.Join(err, invalid("consumer", from.Destination.String(), p.String()))
+	}
+	if from.Peer.Product == "" && from.Durable { // as in newReceiver; here the transport keeps the subscription
+		options.RequestedSenderSettleMode = amqp.SenderSettleModeUnsettled.Ptr()
+	}
+	if err == nil && o.Link != nil {
+		err = adjustLink(options, o.Link)
+	}
+	return l, options, err
+}
+
+// adjustLink applies ConsumeOptions.Link, and refuses changes to what the guarantees rest on.
+func adjustLink(o *amqp.ReceiverOptions, adjust func(*amqp.ReceiverOptions)) error {
+	settled := func() bool {
+		return o.RequestedSenderSettleMode != nil && *o.RequestedSenderSettleMode != amqp.SenderSettleModeUnsettled
+	}
+	was, wasSettled := *o, settled()
+	o.Filters, o.SourceCapabilities = nil, slices.Clone(was.SourceCapabilities)
+	adjust(o)
+	o.Filters = append(slices.Clip(o.Filters), was.Filters...)
+	for _, field := range []struct {
+		name    string
+		changed bool
+	}{
+		{"Credit", o.Credit != was.Credit},
+		{"DynamicAddress", o.DynamicAddress},
+		{"MaxMessageSize", o.MaxMessageSize != 0},
+		{"Name", o.Name != was.Name && was.Name != ""},
+		{"RequestedSenderSettleMode", settled() != wasSettled},
+		{"SourceCapabilities", slices.ContainsFunc(was.SourceCapabilities, func(c string) bool { return !slices.Contains(o.SourceCapabilities, c) })},
+		{"SourceDistributionMode", o.SourceDistributionMode != was.SourceDistributionMode},
+		{"SourceDurability", o.SourceDurability != was.SourceDurability},
+		{"SourceExpiryPolicy", o.SourceExpiryPolicy != was.SourceExpiryPolicy},
+	} {
+		if field.changed {
+			return invalid("link option", field.name, "changing it could lose messages (ConsumeOptions.Link)")
+		}
+	}
+	return nil
+}

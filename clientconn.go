@@ -1,0 +1,208 @@
+package amqpjms
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/transport"
+)
+
+const (
+	maxSenders = 128             // idle links that a connection keeps
+	leaveLimit = 5 * time.Second // for the peer to confirm the end of a link
+	flushLimit = 2 * time.Second // for sends in flight at Close
+)
+
+// A connection is one connection of a Client, with the links that end with it. Each link has a session
+// of its own, so that one which is blocked or refused harms no other.
+type connection struct {
+	client    *Client
+	endpoint  int
+	amqp      *amqp.Conn
+	transport *transport.Conn
+	peer      Peer
+	probes    bool          // delays need a test of the scheduler
+	sessions  chan struct{} // has an element for each session; one too many ends the connection
+
+	ctx       context.Context // ends when the connection is closed
+	cancel    func()
+	tasks     sync.WaitGroup // goroutines
+	flushing  sync.WaitGroup // those that close waits for before it closes
+	replies   lazy[*replyQueue]
+	scheduler lazy[bool]
+
+	mu        sync.Mutex // guards the fields below, and users and used of the senders
+	senders   map[Destination]*sender
+	receivers int
+	uses      uint64
+	closed    bool
+}
+
+func newConnection(c *Client, endpoint int, conn *amqp.Conn, t *transport.Conn) *connection {
+	peer, known := DetectPeer(conn.Properties())
+	if !known { // what was measured of a product is more exact than what it offers
+		peer, _ = DetectPeer(conn.Properties(), t.Peer().Capabilities...)
+	}
+	k := &connection{client: c, endpoint: endpoint, amqp: conn, transport: t, peer: cmp.Or(c.options.Peer, peer), senders: map[Destination]*sender{}}
+	k.probes = cmp.Or(peer.Product, k.peer.Product) == productActiveMQ && !c.options.AssumeScheduler
+	k.sessions = make(chan struct{}, min(t.Peer().Sessions, int(cmp.Or(c.options.Conn.MaxSessions, math.MaxUint16))))
+	k.ctx, k.cancel = context.WithCancel(context.Background())
+	return k
+}
+
+func (k *connection) lost() bool { return isDone(k.amqp.Done()) }
+
+func isDone(done <-chan struct{}) bool {
+	select {
+	case <-done:
+		return true
+	default:
+		return false
+	}
+}
+
+// close gives sends in flight a moment, closes the connection, and waits for its goroutines.
+func (k *connection) close() {
+	k.mu.Lock()
+	k.closed = true
+	k.trim()
+	k.mu.Unlock()
+	ctx, cancel := context.WithTimeout(k.ctx, flushLimit)
+	defer cancel()
+	await(ctx, &k.flushing)
+	defer time.AfterFunc(flushLimit, k.transport.Abort).Stop() // a write may be blocked
+	_ = k.amqp.Close()                                         // its users have got any error
+	k.cancel()
+	k.tasks.Wait()
+	k.flushing.Wait()
+}
+
+// spawn calls f in a goroutine of wg. After close, f soon fails, and nobody waits for it.
+func (k *connection) spawn(wg *sync.WaitGroup, f func()) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.closed {
+		go f()
+	} else {
+		wg.Go(f)
+	}
+}
+
+// withSession calls use with a new session once the peer has room for one, and waits for its end.
+func (k *connection) withSession(ctx context.Context, use func(*amqp.Session)) error {
+	select {
+	case k.sessions <- struct{}{}:
+		defer func() { <-k.sessions }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	session, err := k.amqp.NewSession(context.Background(), nil)
+	if err == nil {
+		use(session)
+		_ = session.Close(context.Background()) // an error means that it has ended
+	}
+	return err
+}
+
+// fits returns an error if the attach of l may exceed a frame, which would end the connection.
+func (k *connection) fits(l *Link) error {
+	const otherFields = 320
+	size, frame := len(l.Name)+len(l.Address)+len(l.Selector), min(k.transport.Peer().MaxFrame, k.client.options.Conn.MaxFrameSize)
+	if uint64(size)+otherFields > uint64(frame) {
+		return Permanent(invalid("link to", quote(l.Address), fmt.Sprintf("address, name and selector of %d bytes exceed a frame of %d", size, frame)))
+	}
+	return nil
+}
+
+// receive attaches a consumer. Unless it fails, the caller must call leave.
+func (k *connection) receive(ctx context.Context, from Consumer, l Link, options *amqp.ReceiverOptions) (_ *OpenConsumer, leave func(), _ error) {
+	if err := k.fits(&l); err != nil {
+		return nil, nil, err
+	}
+	if most := max(cap(k.sessions)-2, 1); k.countReceivers(+1) > most { // handlers need sessions to send
+		k.countReceivers(-1)
+		return nil, nil, invalid("consumer", from.Destination.String(), fmt.Sprintf("the connection has sessions for %d consumers: dial another Client", most))
+	}
+	o := &OpenConsumer{Destination: from.Destination, durable: from.Durable}
+	wanted, cancel := context.WithCancel(k.ctx)
+	attached, left := make(chan error, 2), make(chan struct{})
+	k.spawn(&k.tasks, func() {
+		defer close(left)
+		defer k.countReceivers(-1)
+		attached <- k.withSession(wanted, func(session *amqp.Session) {
+			o.session = session
+			err := o.attach(wanted, l, options)
+			if attached <- err; err == nil {
+				<-wanted.Done()
+				_ = o.Leave(k.ctx) // an error means that it has ended
+			}
+		})
+	})
+	leave = func() {
+		cancel()
+		select {
+		case <-left:
+		case <-time.After(leaveLimit):
+		}
+	}
+	select {
+	case err := <-attached:
+		if err != nil {
+			leave()
+			return nil, nil, err
+		}
+		return o, leave, nil
+	case <-ctx.Done():
+		cancel()
+		return nil, nil, ctx.Err()
+	}
+}
+
+func (k *connection) countReceivers(more int) int {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.receivers += more
+	k.trim()
+	return k.receivers
+}
+
+// A lazy is a value of a connection that is made when a call first needs it. Calls can give up waiting
+// without harm to the others. After an error the next call tries again.
+type lazy[T bool | *replyQueue] struct {
+	current atomic.Pointer[lazyResult[T]]
+}
+
+type lazyResult[T bool | *replyQueue] struct {
+	done  chan struct{}
+	value T
+	err   error
+}
+
+func (l *lazy[T]) get(ctx context.Context, k *connection, create func() (T, error)) (none T, _ error) {
+	r := l.current.Load()
+	if r == nil {
+		if r = (&lazyResult[T]{done: make(chan struct{})}); !l.current.CompareAndSwap(nil, r) {
+			return l.get(ctx, k, create)
+		}
+		k.spawn(&k.tasks, func() {
+			defer close(r.done)
+			if r.value, r.err = create(); r.err != nil {
+				l.reset()
+			}
+		})
+	}
+	select {
+	case <-r.done:
+		return r.value, r.err
+	case <-ctx.Done():
+		return none, ctx.Err()
+	}
+}
+
+func (l *lazy[T]) reset() { l.current.Store(nil) }

@@ -1,0 +1,235 @@
+package amqpjms
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/transport"
+)
+
+// ConsumeOptions are the settings of [Client.Consume]. With the zero ConsumeOptions one message is
+// handled at a time, and none is given up without a [Permanent] error.
+type ConsumeOptions struct {
+	// These fields are those of [Workers]. Zero means 1 handler, 256 held messages or two for each
+	// handler, and 30 s of grace. A message for which Key fails is given up.
+	Handlers, Held int
+	Key            func(View) (GroupKey, error)
+	Backoff        func(n int) time.Duration
+	Grace          time.Duration
+	SkipExpired    bool
+
+	// Attempts is how often a delivery is handled before it is given up; 0 means until it succeeds.
+	Attempts int
+
+	// DeadLetter is the queue for messages that are given up. The copy has no expiration or delay, and
+	// has the properties DeadLetterReason and DeadLetterSource, the name of the consumer's destination.
+	// If zero, the message is rejected, and some brokers then delete it; see docs/brokers.md.
+	DeadLetter Destination
+
+	// Attached is called after each attach, before its first message is handled.
+	Attached func()
+
+	// Link can add to the options of each attach: properties, filters, a source timeout. A change that
+	// would break a guarantee is an error.
+	Link func(*amqp.ReceiverOptions)
+}
+
+const defaultHeld = 256
+
+// Permanent marks a handler's error as one that retrying cannot cure, so that [Client.Consume] gives
+// the message up at once. The result wraps err, and is nil if err is.
+func Permanent(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &permanentError{err}
+}
+
+type permanentError struct{ error }
+
+func (e *permanentError) Unwrap() error { return e.error }
+
+// Consume handles the messages of a consumer at least once, each group in order, until ctx ends or the
+// Client is closed; then it returns nil. It attaches again after any loss. o may be nil.
+//
+// A handler that returns nil accepts its message, and may keep the View. An error or a panic is logged
+// and retried while the message's group waits. The handler's context ends when the link is lost or
+// Grace is over. Consume returns an error for a consumer that [Consumer.Check] or the broker refuses,
+// refused credentials, a message over MaxMessageSize, which stays at the broker, and [ErrGraceOverrun].
+func (c *Client) Consume(ctx context.Context, from Consumer, o *ConsumeOptions, handle func(context.Context, View) error) error {
+	options := *cmp.Or(o, &ConsumeOptions{})
+	if err := options.check(c.last().complete(from)); err != nil {
+		return err
+	}
+	if handle == nil {
+		return invalid("handler", "nil", "want a function")
+	}
+	if !c.addConsumer() {
+		return cmp.Or(context.Cause(c.life), errClientClosed)
+	}
+	defer c.consumers.Done()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.consuming, cancel)()
+
+	err := c.attachUntilDone(ctx, from, &options, func(_ *connection, from Consumer, open *OpenConsumer) error {
+		if options.Attached != nil {
+			options.Attached()
+		}
+		s := &consumption{client: c, options: &options, workers: options.workers(from)}
+		return s.run(ctx, open.Receiver, handle)
+	})
+	if errors.Is(err, errClientClosed) || errors.Is(err, ctx.Err()) && !errors.Is(err, ErrGraceOverrun) && !errors.Is(err, errUnauthorized) {
+		return nil
+	}
+	return err
+}
+
+// addConsumer counts a call of Consume, unless the Client is closing.
+func (c *Client) addConsumer() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.consuming.Err() != nil {
+		return false
+	}
+	c.consumers.Add(1)
+	return true
+}
+
+func (o *ConsumeOptions) workers(from Consumer) *Workers {
+	return &Workers{
+		Consumer: from, Handlers: cmp.Or(o.Handlers, 1), Held: cmp.Or(o.Held, max(defaultHeld, 2*o.Handlers)),
+		Key: o.Key, Backoff: o.Backoff, Grace: cmp.Or(o.Grace, 30*time.Second), SkipExpired: o.SkipExpired,
+	}
+}
+
+func (o *ConsumeOptions) check(from Consumer) error {
+	refuse := func(why string) error {
+		return invalid("dead-letter destination", o.DeadLetter.String(), why+" (ConsumeOptions.DeadLetter)")
+	}
+	source, _ := from.Peer.Address(from.Destination) // Consumer.Link reports the error
+	switch address, err := from.Peer.Address(o.DeadLetter); {
+	case o.Attempts < 0:
+		return invalid("attempts", strconv.Itoa(o.Attempts), "negative (ConsumeOptions.Attempts)")
+	case err != nil:
+		return setBy("ConsumeOptions.DeadLetter", err)
+	case o.DeadLetter.IsZero():
+	case o.DeadLetter.Kind != Queue:
+		return refuse("want a queue, as other destinations may drop the message")
+	case from.Destination.Kind == Queue && address == source:
+		return refuse("the consumer's own queue")
+	case from.Browse:
+		return refuse("a browser moves no messages")
+	}
+	return o.workers(from).check("ConsumeOptions")
+}
+
+const (
+	errAborted  = reason("the peer aborted the delivery")
+	errTooLarge = reason("message too large")
+)
+
+// view reads a received envelope. With errTooLarge, the View has as much as could be read.
+func (c *Client) view(from Consumer, envelope *amqp.Message) (View, error) {
+	encoded, delivery := transport.Open(envelope)
+	if delivery == transport.Aborted {
+		return View{}, errAborted
+	}
+	m := new(RawMessage)
+	err := m.Parse(encoded)
+	if delivery == transport.TooLarge {
+		err = &ValueError{What: "message from", Value: from.Destination.String(),
+			Err: errTooLarge.mark(fmt.Errorf("larger than %d bytes (ClientOptions.MaxMessageSize)", c.options.MaxMessageSize))}
+	}
+	return from.ViewRaw(m, time.Now()), err
+}
+
+// A consumption is the workPolicy of one attach of Consume.
+type consumption struct {
+	client    *Client
+	options   *ConsumeOptions
+	workers   *Workers
+	stop      context.CancelCauseFunc
+	tooLarge  error
+	lastStall time.Time
+}
+
+// run handles messages until ctx or the link ends. Its error is Permanent if Consume must return it.
+func (s *consumption) run(ctx context.Context, link workSource, handle func(context.Context, View) error) error {
+	ctx, s.stop = context.WithCancelCause(ctx)
+	defer s.stop(nil)
+	s.workers.Logger = s.client.log
+	r := &workRun{Workers: s.workers, policy: s, link: link, givesUp: true,
+		handle: func(ctx context.Context, v View) (Outcome, error) { return Accepted, handle(ctx, v) }}
+	err := r.run(ctx)
+	if errors.Is(err, ErrGraceOverrun) && ctx.Err() == nil { // a new link would let others overtake them
+		s.client.log.WarnContext(ctx, "amqpjms: waiting for handlers before attaching again", "error", err)
+		await(ctx, &r.handlers)
+	}
+	switch cause := context.Cause(ctx); {
+	case errors.Is(cause, errTooLarge):
+		return Permanent(cause)
+	case cause != nil && errors.Is(err, ErrGraceOverrun):
+		return Permanent(err)
+	}
+	return err
+}
+
+func (s *consumption) view(envelope *amqp.Message) (View, error) {
+	v, err := s.client.view(s.workers.Consumer, envelope)
+	if errors.Is(err, errTooLarge) {
+		s.tooLarge = err
+	}
+	return v, cmp.Or(s.tooLarge, err) // no later message may overtake that one
+}
+
+func (s *consumption) failed(ctx context.Context, d *delivery, err error) Outcome {
+	log, attempt := s.workers.log(d), d.retries+1
+	switch {
+	case errors.Is(d.err, errAborted):
+		return Accepted
+	case errors.Is(d.err, errTooLarge) && d.retries == 0: // not the error of a handler's Request
+		if s.stop(err); s.workers.Consumer.PreSettled {
+			return Released
+		}
+		return 0 // it is released with the rest, in order
+	case d.err == nil && attempt != s.options.Attempts && !errors.As(err, new(*permanentError)):
+		log.WarnContext(ctx, "amqpjms: handler failed, will retry", "attempt", attempt, "error", err)
+		return 0
+	case s.options.DeadLetter.IsZero():
+		log.ErrorContext(ctx, "amqpjms: message given up and rejected", "error", err)
+		return Rejected
+	}
+	d.err = err // a retry repeats only the copy
+	log = log.With("to", s.options.DeadLetter.String())
+	if err := s.deadLetter(ctx, d); err != nil {
+		log.ErrorContext(ctx, "amqpjms: cannot move a message to the dead-letter queue, will retry", "reason", summary(d.err), "error", err)
+		return 0
+	}
+	log.ErrorContext(ctx, "amqpjms: message given up and moved to the dead-letter queue", "error", err)
+	return Accepted
+}
+
+// deadLetter copies a message to the dead-letter queue.
+func (s *consumption) deadLetter(ctx context.Context, d *delivery) error {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second) // so that a full queue is logged
+	defer cancel()
+	encoded, _ := transport.Open(d.message)
+	return s.client.send(ctx, s.options.DeadLetter, func(k *connection, dst []byte) ([]byte, error) {
+		return k.complete(s.workers.Consumer).appendDeadLetter(dst, encoded, s.options.DeadLetter, summary(d.err), time.Now())
+	})
+}
+
+func (s *consumption) stalled() {
+	if time.Since(s.lastStall) < time.Minute {
+		return
+	}
+	s.lastStall = time.Now()
+	s.client.log.Warn("amqpjms: consumer stalled, as all held messages wait for a retry or their group: raise ConsumeOptions.Held, or set ConsumeOptions.Attempts",
+		"source", s.workers.Consumer.Destination.String(), "held", s.workers.Held)
+}

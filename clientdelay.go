@@ -1,0 +1,90 @@
+package amqpjms
+
+import (
+	"context"
+	"fmt"
+	"time"
+)
+
+// checkDelay returns an error if an encoded message has a delay that the peer would ignore (AMQ-8320).
+func (k *connection) checkDelay(ctx context.Context, encoded []byte) error {
+	if !k.probes {
+		return nil
+	}
+	var m RawMessage
+	if err := m.Parse(encoded); err != nil {
+		return err
+	}
+	// A delay of the wrong type counts too, as Classic converts it.
+	now := time.Now()
+	delay, err := m.DelayRequest(now)
+	if err == nil && delay.Due(now) {
+		return nil
+	}
+	refuse := func(why error) error {
+		return &ValueError{What: "delivery delay", Value: "at " + productActiveMQ, Err: why}
+	}
+	switch runs, err := k.scheduler.get(ctx, k, k.probeScheduler); {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case err != nil: // not wrapped, as its reasons are not those of the caller's message
+		return refuse(fmt.Errorf("cannot test the broker's scheduler (%v): if it runs, set ClientOptions.AssumeScheduler", err))
+	case !runs:
+		return refuse(ErrUnsupported.because(`the broker would deliver at once: set schedulerSupport="true" in its configuration`))
+	}
+	return nil
+}
+
+// probeScheduler reports whether ActiveMQ Classic runs its scheduler, which it does not announce.
+func (k *connection) probeScheduler() (bool, error) {
+	q, err := k.replies.get(k.ctx, k, k.openReplies)
+	if err != nil {
+		return false, err
+	}
+	const early = time.Second // the scheduler rounds its start down
+	for delay := early + early/2; ; delay *= 2 {
+		start := time.Now()
+		// On a slow connection the delay may have been served before the second message was sent.
+		if runs, err := k.isOvertaken(q, delay); runs || err != nil || time.Since(start) < delay-early {
+			return runs, err
+		}
+	}
+}
+
+// isOvertaken sends a delayed and then a plain message to q, and reports whether the second arrives first.
+func (k *connection) isOvertaken(q *replyQueue, delay time.Duration) (bool, error) {
+	ctx, cancel := context.WithTimeout(k.ctx, delay+connectLimit)
+	defer cancel()
+	delayed, plain := NewID(), NewID()
+	first, forget := q.expect(delayed, plain)
+	defer forget()
+	p := Producer{Peer: k.peer, Destination: q.destination, Mode: NonPersistent, DeliveryDelay: delay}
+	p.Peer.Delay = DelayRelative // which does not depend on the two clocks
+	for _, id := range []ID{delayed, plain} {
+		s, err := p.Stamp(time.Now(), id)
+		if err != nil {
+			return false, err
+		}
+		encoded, err := Editor{}.Append(nil, s, &Message{CorrelationID: id})
+		if err != nil {
+			return false, err
+		}
+		if err := k.transfer(ctx, q.destination, encoded); err != nil {
+			return false, err
+		}
+		p.DeliveryDelay = 0
+	}
+	v, err := q.await(ctx, first)
+	if id, _ := v.CorrelationID(); id != plain {
+		return false, err
+	}
+	// The broker logs an error if the queue is gone when the delayed message is due.
+	second, forgetSecond := q.expect(delayed)
+	k.spawn(&k.flushing, func() {
+		defer forgetSecond()
+		ctx, cancel := context.WithTimeout(k.ctx, 2*delay)
+		defer cancel()
+		_, _ = q.await(ctx, second)
+	})
+	return true, nil
+}

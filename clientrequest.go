@@ -1,0 +1,230 @@
+package amqpjms
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/Azure/go-amqp"
+)
+
+// Request sends m like [Client.Send], and waits for the reply until ctx ends. An empty correlation id
+// becomes the message id, and the reply may carry either. An id that another Request uses is an error.
+//
+// Replies come to a temporary queue that all calls share. Late ones are dropped, and Request fails at
+// once when the queue is lost with its connection. If m.ReplyTo is set, Request takes the reply from
+// there by a selector, also after reconnecting. An error that does not match [ErrNotSent] matches
+// [ErrOutcomeUnknown]: the responder may have acted.
+func (c *Client) Request(ctx context.Context, p Producer, m *Message) (View, error) {
+	if m == nil {
+		return View{}, notSent(p.Destination, errNilMessage())
+	}
+	request, id := *m, cmp.Or(m.MessageID, NewID())
+	if !p.NoMessageID {
+		request.MessageID = id
+	}
+	request.CorrelationID = cmp.Or(m.CorrelationID, id)
+	ids := slices.Compact([]ID{request.CorrelationID, id})
+	for _, id := range ids {
+		if _, used := c.requests.LoadOrStore(id, true); used {
+			return View{}, notSent(p.Destination, invalid("correlation id", quote(id.String()), "already in flight in another request"))
+		}
+		defer c.requests.Delete(id)
+	}
+	if !m.ReplyTo.IsZero() && m.ReplyTo != (Destination{Kind: TemporaryQueue}) {
+		return c.requestBySelector(ctx, p, &request, ids)
+	}
+
+	var q *replyQueue
+	var reply <-chan response
+	forget, now := func() {}, time.Now()
+	defer func() { forget() }()
+	err := c.send(ctx, p.Destination, func(k *connection, dst []byte) (_ []byte, err error) {
+		if q, err = k.replies.get(ctx, k, k.openReplies); err != nil {
+			return dst, err
+		}
+		reply, forget = q.expect(ids...)
+		request.ReplyTo = q.destination
+		dst, _, err = k.encode(dst, p, &request, now)
+		return dst, err
+	})
+	if err != nil {
+		return View{}, err
+	}
+	v, err := q.await(ctx, reply)
+	return v, noReply(p.Destination, err)
+}
+
+func noReply(from Destination, err error) error {
+	if err == nil {
+		return nil
+	}
+	return outcomeUnknown(fmt.Errorf("no reply from %v: %w", from, err))
+}
+
+// requestBySelector sends a request, and consumes the reply with one of the ids from m.ReplyTo.
+func (c *Client) requestBySelector(ctx context.Context, p Producer, m *Message, ids []ID) (View, error) {
+	var selectors []string
+	for _, id := range ids {
+		selector, err := c.Peer().ReplySelector(id)
+		if err != nil {
+			return View{}, notSent(p.Destination, err)
+		}
+		selectors = append(selectors, selector)
+	}
+	from := Consumer{Destination: m.ReplyTo, Selector: strings.Join(selectors, " OR ")}
+	var reply View
+	var sent bool
+	err := c.attachUntilDone(ctx, from, &ConsumeOptions{}, func(k *connection, from Consumer, o *OpenConsumer) error {
+		if !sent {
+			_, err := c.sendMessage(ctx, p, m)
+			if sent = !errors.Is(err, ErrNotSent); !sent {
+				return Permanent(err)
+			}
+		}
+		for {
+			if err := o.Receiver.IssueCredit(1); err != nil {
+				return err
+			}
+			envelope, err := o.Receiver.Receive(ctx, nil)
+			if err != nil {
+				return err
+			}
+			if reply, err = c.view(from, envelope); err == nil {
+				_ = Accepted.settle(k.ctx, o.Receiver, envelope) // the caller has the reply in any case
+			}
+			if !errors.Is(err, errAborted) {
+				return Permanent(err)
+			}
+		}
+	})
+	switch {
+	case err == nil:
+		return reply, nil
+	case sent:
+		return View{}, noReply(p.Destination, err)
+	case errors.Is(err, ErrNotSent):
+		return View{}, err
+	}
+	return View{}, notSent(p.Destination, err)
+}
+
+// Reply sends m to the reply-to of a request, with its delivery mode and priority, and with the
+// correlation id and group of [View.Answer] unless m has its own. If the requester has left, Reply logs
+// that and returns nil. A missing ([ErrNoReplyTo]) or malformed reply-to is a [Permanent] error. Other
+// errors are those of [Client.Send].
+func (c *Client) Reply(ctx context.Context, request View, m *Message) error {
+	a, err := request.Answer(c.options.Correlation)
+	if err != nil {
+		return Permanent(ErrNotSent.mark(err))
+	}
+	if m == nil {
+		return notSent(a.Destination, errNilMessage())
+	}
+	reply := *m
+	reply.CorrelationID, reply.GroupID = cmp.Or(m.CorrelationID, a.CorrelationID), cmp.Or(m.GroupID, a.GroupID)
+	p := Producer{Destination: a.Destination, Mode: request.DeliveryMode(), Priority: Some(uint8(request.Priority()))}
+	if _, err = c.sendMessage(ctx, p, &reply); !isGone(err) {
+		return err
+	}
+	c.log.WarnContext(ctx, "amqpjms: reply dropped, the requester has left", "to", a.Destination.String(), "error", err)
+	return nil
+}
+
+// isGone reports whether a send failed because its destination does not exist.
+func isGone(err error) bool {
+	return err != nil && (errors.Is(err, ErrReleased) || isCondition(err, amqp.ErrCondNotFound, amqp.ErrCondResourceDeleted))
+}
+
+// A replyQueue is the temporary queue of a connection.
+type replyQueue struct {
+	destination Destination
+	waiting     sync.Map      // from a JMSCorrelationID to a chan response
+	lost        chan struct{} // closed when err is set
+	err         error
+}
+
+// A response is a reply, or the reason why it cannot be read.
+type response struct {
+	view View
+	err  error
+}
+
+// openReplies creates the temporary queue, and hands out its messages until it is lost.
+func (k *connection) openReplies() (*replyQueue, error) {
+	from := Consumer{Peer: k.peer, Destination: Destination{Kind: TemporaryQueue}}
+	l, options, err := from.receiverOptions(1, defaultHeld)
+	if err != nil {
+		return nil, err
+	}
+	o, leave, err := k.receive(k.ctx, from, l, options)
+	if err != nil {
+		return nil, err
+	}
+	from.Destination = o.Destination
+	q := &replyQueue{destination: o.Destination, lost: make(chan struct{})}
+	k.spawn(&k.tasks, func() {
+		defer leave()
+		defer close(q.lost)
+		defer k.replies.reset()
+		for q.err == nil {
+			var envelope *amqp.Message
+			if envelope, q.err = o.Receiver.Receive(context.Background(), nil); q.err == nil {
+				if !q.deliver(k.client.view(from, envelope)) {
+					k.client.log.Debug("amqpjms: reply dropped, no request waits for it")
+				}
+				q.err = Accepted.settle(context.Background(), o.Receiver, envelope)
+			}
+		}
+	})
+	return q, nil
+}
+
+// expect returns a channel for the first message with one of the correlation ids.
+func (q *replyQueue) expect(ids ...ID) (_ <-chan response, forget func()) {
+	reply := make(chan response, 1)
+	for _, id := range ids {
+		q.waiting.Store(id.JMSCorrelationID(), reply)
+	}
+	return reply, func() {
+		for _, id := range ids {
+			q.waiting.CompareAndDelete(id.JMSCorrelationID(), reply)
+		}
+	}
+}
+
+// deliver reports whether a call has taken the message.
+func (q *replyQueue) deliver(v View, err error) bool {
+	id, _ := v.CorrelationID()
+	if err != nil {
+		v = View{}
+	}
+	waiting, _ := q.waiting.Load(id.JMSCorrelationID())
+	reply, _ := waiting.(chan response)
+	select {
+	case reply <- response{v, err}:
+		return true
+	default:
+		return false
+	}
+}
+
+func (q *replyQueue) await(ctx context.Context, reply <-chan response) (View, error) {
+	select {
+	case a := <-reply:
+		return a.view, a.err
+	case <-ctx.Done():
+		return View{}, ctx.Err()
+	case <-q.lost:
+	}
+	if len(reply) == 0 {
+		return View{}, fmt.Errorf("the temporary queue is lost: %w", q.err)
+	}
+	a := <-reply
+	return a.view, a.err
+}

@@ -1,0 +1,131 @@
+package amqpjms
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// Send sends m, and returns nil only when the broker has it, or has dropped it for a topic without
+// subscribers. It waits for a connection until ctx ends, and never repeats a transfer. m does not
+// change, and a property of type int is sent as a long.
+//
+// An error matches either [ErrNotSent] or [ErrOutcomeUnknown]. With the latter the message may have
+// arrived, or arrive much later, and Send returns its Stamp too. A delay that the broker would ignore
+// is an error that matches [ErrUnsupported].
+func (c *Client) Send(ctx context.Context, p Producer, m *Message) (Stamp, error) {
+	s, err := c.sendMessage(ctx, p, m)
+	if err = published(p.Destination, err); errors.Is(err, ErrNotSent) {
+		return Stamp{}, err
+	}
+	return s, err
+}
+
+// sendMessage is like Send, but a message that no queue takes is an error for a topic too.
+func (c *Client) sendMessage(ctx context.Context, p Producer, m *Message) (s Stamp, err error) {
+	now := time.Now()
+	err = c.send(ctx, p.Destination, func(k *connection, dst []byte) (_ []byte, err error) {
+		dst, s, err = k.encode(dst, p, m, now)
+		return dst, err
+	})
+	return s, err
+}
+
+// published returns the result of a send as in JMS, where a topic needs no subscribers.
+func published(to Destination, err error) error {
+	if to.Kind.IsTopic() && errors.Is(err, ErrReleased) {
+		return nil
+	}
+	return err
+}
+
+// Forward sends a received message to a destination by the rules of [Forwarder.Append]. It keeps its
+// id, expiration, properties and body, but not what would make the broker drop, misroute or refuse
+// it, such as Artemis's id for duplicate detection. Errors are those of [Client.Send].
+func (c *Client) Forward(ctx context.Context, to Destination, v View) error {
+	return published(to, c.send(ctx, to, func(k *connection, dst []byte) ([]byte, error) {
+		return v.appendForward(dst, k.peer, to, time.Now())
+	}))
+}
+
+// An encoder appends a message for a connection to dst.
+type encoder func(k *connection, dst []byte) ([]byte, error)
+
+// send sends a message. It tries another link or connection only while nothing of it has left.
+func (c *Client) send(ctx context.Context, to Destination, encode encoder) error {
+	if to.IsZero() || to.isDynamic() {
+		return notSent(to, invalid("destination", to.String(), "want one with a name"))
+	}
+	for newLink := false; ; {
+		k, err := c.connection(ctx)
+		if err != nil {
+			return notSent(to, err)
+		}
+		switch err := k.send(ctx, to, encode); {
+		case err == nil, errors.Is(err, ErrOutcomeUnknown):
+			return err
+		case k.lost() && !errors.Is(err, ErrNotAccepted):
+		case errors.Is(err, errLinkEnded) && !newLink:
+			newLink = true
+		default:
+			return notSent(to, err)
+		}
+	}
+}
+
+func notSent(to Destination, err error) error { return fmt.Errorf("%w to %v: %w", ErrNotSent, to, err) }
+
+// send encodes a message and transfers it, unless the peer would ignore its delay.
+func (k *connection) send(ctx context.Context, to Destination, encode encoder) (err error) {
+	buffer := k.client.buffers.Get().(*[]byte)
+	if *buffer, err = encode(k, (*buffer)[:0]); err == nil {
+		err = k.checkDelay(ctx, *buffer)
+	}
+	if err == nil {
+		err = k.transfer(ctx, to, *buffer)
+	}
+	if !errors.Is(err, ErrOutcomeUnknown) && cap(*buffer) <= 4<<20 {
+		k.client.buffers.Put(buffer)
+	}
+	return err
+}
+
+// encode appends m to dst as p sends it to the connection's peer.
+func (k *connection) encode(dst []byte, p Producer, m *Message, now time.Time) ([]byte, Stamp, error) {
+	switch {
+	case m == nil:
+		return dst, Stamp{}, errNilMessage()
+	case m.More != 0:
+		return dst, Stamp{}, invalid("rest of the body (Message.More)", strconv.Itoa(m.More), "a Client sends whole messages")
+	}
+	p.Peer = k.peer
+	s, err := p.Stamp(now, NewID())
+	if err != nil {
+		return dst, Stamp{}, err
+	}
+	s.MessageID = cmp.Or(m.MessageID, s.MessageID)
+	own := *m
+	own.Properties = withLongs(m.Properties)
+	dst, err = Editor{Peer: k.peer}.Append(dst, s, &own)
+	return dst, s, err
+}
+
+func errNilMessage() error { return invalid("message", "nil", "want a Message") }
+
+// withLongs returns the properties with an int64 for each int, in a copy if there is one.
+func withLongs(properties []Entry) []Entry {
+	copied := false
+	for i, p := range properties {
+		if n, ok := p.Value.(int); ok {
+			if !copied {
+				properties, copied = slices.Clone(properties), true
+			}
+			properties[i].Value = int64(n)
+		}
+	}
+	return properties
+}

@@ -1,0 +1,158 @@
+package amqpjms
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/transport"
+)
+
+// errLinkEnded marks a message that did not leave, because its link had ended.
+const errLinkEnded = reason("the link has ended")
+
+// A sender is the cached link of a connection to a destination.
+type sender struct {
+	to    Destination
+	gate  sendGate
+	close func()
+	users int
+	used  uint64 // when, by connection.uses
+
+	ready chan struct{} // closed when the fields below are set
+	amqp  *amqp.Sender
+	link  *transport.Link
+	err   error
+}
+
+// transfer sends an encoded message once, and waits for its outcome. After an error that matches
+// ErrOutcomeUnknown, go-amqp may still read the message. After any other, it will never arrive.
+func (k *connection) transfer(ctx context.Context, to Destination, encoded []byte) error {
+	s := k.holdSender(to)
+	defer k.releaseSender(s)
+	select {
+	case <-s.ready:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if s.err != nil {
+		return s.err
+	}
+	if err := s.gate.enter(ctx); err != nil {
+		return err
+	}
+	receipt, err := s.gate.pass(ctx, func() (amqp.SendReceipt, error) {
+		before := s.link.Deliveries()
+		receipt, err := s.amqp.SendWithReceipt(context.Background(), amqp.NewMessage(encoded), nil)
+		if !endsLink(err) { // sent, or too large for the link
+			return receipt, err
+		}
+		k.dropSender(s)
+		if s.link.Seal(); s.link.Deliveries() == before {
+			return receipt, errLinkEnded.mark(err)
+		}
+		return receipt, outcomeUnknown(err)
+	})
+	if err != nil {
+		return err
+	}
+	err = awaitOutcome(ctx, &receipt)
+	if _, rejected := err.(*amqp.Error); rejected {
+		return fmt.Errorf("%w: %w", ErrNotAccepted, err)
+	}
+	if endsLink(err) {
+		k.dropSender(s)
+		return outcomeUnknown(err)
+	}
+	return err
+}
+
+// endsLink reports whether err is go-amqp's for the end of a link, session or connection.
+func endsLink(err error) bool {
+	return err != nil && (errors.As(err, new(*amqp.LinkError)) || errors.As(err, new(*amqp.SessionError)) || errors.As(err, new(*amqp.ConnError)))
+}
+
+// holdSender returns the sender for a destination, which stays open until releaseSender.
+func (k *connection) holdSender(to Destination) *sender {
+	k.mu.Lock()
+	s := k.senders[to]
+	if s == nil {
+		ctx, cancel := context.WithCancel(k.ctx)
+		s = &sender{to: to, gate: newSendGate(), close: cancel, ready: make(chan struct{})}
+		k.senders[to] = s
+		defer k.spawn(&k.flushing, func() { k.serveSender(ctx, s) })
+	}
+	defer k.mu.Unlock()
+	k.uses++
+	s.users, s.used = s.users+1, k.uses
+	k.trim()
+	return s
+}
+
+func (k *connection) releaseSender(s *sender) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	s.users--
+	k.trim()
+}
+
+// dropSender forgets a sender whose link has failed.
+func (k *connection) dropSender(s *sender) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.senders[s.to] == s {
+		delete(k.senders, s.to)
+	}
+	s.close()
+}
+
+// trim closes the senders that have been idle for longest, while there are too many. k.mu is held.
+func (k *connection) trim() {
+	for k.closed || len(k.senders) > min(maxSenders, cap(k.sessions)-k.receivers) {
+		var oldest *sender
+		for _, s := range k.senders {
+			if s.users == 0 && (oldest == nil || s.used < oldest.used) {
+				oldest = s
+			}
+		}
+		if oldest == nil {
+			return
+		}
+		delete(k.senders, oldest.to)
+		oldest.close()
+	}
+}
+
+// serveSender attaches a sender, and keeps it until ctx ends.
+func (k *connection) serveSender(ctx context.Context, s *sender) {
+	report := func(err error) {
+		if s.err = err; err != nil {
+			k.dropSender(s)
+		}
+		close(s.ready)
+	}
+	if err := k.withSession(ctx, func(session *amqp.Session) {
+		report(k.attachSender(ctx, session, s))
+		<-ctx.Done()
+	}); err != nil {
+		report(err)
+	}
+}
+
+func (k *connection) attachSender(ctx context.Context, session *amqp.Session, s *sender) error {
+	l, err := Producer{Peer: k.peer, Destination: s.to}.Link()
+	if err != nil {
+		return err
+	}
+	options, err := l.SenderOptions()
+	if err := cmp.Or(err, k.fits(&l)); err != nil {
+		return err
+	}
+	if s.amqp, err = session.NewSender(ctx, l.Address, options); err != nil {
+		return err
+	}
+	s.link = k.transport.Link(s.amqp.LinkName())
+	return nil
+}
