@@ -103,7 +103,7 @@ func (o Outcome) settle(ctx context.Context, r source, m *amqp.Message) error {
 // rejection returns the error of the rejected outcome for a message that failed.
 func (p *Peer) rejection(cause error) *amqp.Error {
 	e := &amqp.Error{Condition: amqp.ErrCondInternalError, Description: summary(cause)}
-	if p.Product == productServiceBus { // go-amqp writes the keys as strings, where others want symbols
+	if p.Product == productServiceBus { // go-amqp writes the keys as strings, for which Broker-J closes the connection
 		e.Condition, e.Info = "com.microsoft:dead-letter", map[string]any{propertyDeadLetterReason: e.Description}
 	}
 	return e
