@@ -1,0 +1,76 @@
+package amqptest
+
+import (
+	"encoding/binary"
+
+	"github.com/amqpjms/amqpjms/internal/wire"
+)
+
+// composite encodes a described list. Nil fields are null.
+func composite(descriptor uint64, fields ...[]byte) []byte {
+	var items []byte
+	for _, f := range fields {
+		if f == nil {
+			f = wire.AppendNull(nil)
+		}
+		items = append(items, f...)
+	}
+	b := wire.AppendDescriptor(nil, descriptor)
+	b = binary.BigEndian.AppendUint32(append(b, 0xd0), uint32(4+len(items)))
+	return append(binary.BigEndian.AppendUint32(b, uint32(len(fields))), items...)
+}
+
+// fieldsOf returns the encoded fields of a composite, and the bytes after it.
+func fieldsOf(b []byte) (fields [][]byte, rest []byte) {
+	if len(b) == 0 || b[0] == 0x40 {
+		return nil, nil
+	}
+	r := wire.NewReader(b)
+	r.Descriptor()
+	start := r.Offset()
+	r.Skip()
+	end := r.Offset()
+	if r.Err() != nil {
+		return nil, nil
+	}
+	list := wire.NewReader(b[start:end])
+	_, n := list.List()
+	for range n {
+		fields = append(fields, list.Value())
+	}
+	return fields, b[end:]
+}
+
+// at returns field i, or nil.
+func at(fields [][]byte, i int) []byte {
+	if i >= len(fields) {
+		return nil
+	}
+	return fields[i]
+}
+
+func number(b []byte) uint32 {
+	r := wire.NewReader(b)
+	return r.Uint()
+}
+
+func text(b []byte) string {
+	r := wire.NewReader(b)
+	if r.Next() == wire.Symbol {
+		return string(r.Symbol())
+	}
+	return string(r.String())
+}
+
+func symbols(b []byte) (list []string) {
+	r := wire.NewReader(b)
+	if r.Next() == wire.Symbol {
+		return []string{string(r.Symbol())}
+	}
+	_, constructor, n := r.Array()
+	for range n {
+		e := r.Element(constructor)
+		list = append(list, string(e.Symbol()))
+	}
+	return list
+}

@@ -1,0 +1,143 @@
+package amqptest
+
+import (
+	"encoding/binary"
+	"io"
+	"net"
+	"slices"
+
+	"github.com/amqpjms/amqpjms/internal/wire"
+)
+
+type connection struct {
+	broker    *Broker
+	number    int
+	container string
+	out       chan []byte
+	links     map[[2]uint32]*link // by channel and handle
+	delivery  uint32
+}
+
+// Dial connects to the broker. Closing the connection ends it.
+func (b *Broker) Dial() net.Conn {
+	here, there := net.Pipe()
+	b.mu.Lock()
+	c := &connection{broker: b, number: b.connections, out: make(chan []byte, 1000), links: map[[2]uint32]*link{}}
+	b.connections++
+	b.mu.Unlock()
+	out, written := c.out, make(chan struct{})
+	go func() {
+		defer close(written)
+		for f := range out {
+			if _, err := there.Write(f); err != nil {
+				break
+			}
+		}
+		for range out { // drain until serve returns
+		}
+	}()
+	go func() {
+		c.serve(there)
+		b.mu.Lock()
+		c.endSession(-1)
+		c.out = nil
+		b.mu.Unlock()
+		close(out)
+		<-written
+		there.Close()
+	}()
+	return here
+}
+
+func (c *connection) serve(there net.Conn) {
+	head := make([]byte, 8)
+	if _, err := io.ReadFull(there, head); err != nil {
+		return
+	}
+	c.out <- slices.Clone(head)
+	if head[4] == protocolSASL {
+		if c.authenticate(there) {
+			c.serve(there)
+		}
+		return
+	}
+	for {
+		if _, err := io.ReadFull(there, head); err != nil {
+			return
+		}
+		size := binary.BigEndian.Uint32(head)
+		if size < 8 || size > 1<<20 {
+			return
+		}
+		body := make([]byte, size-8)
+		if _, err := io.ReadFull(there, body); err != nil {
+			return
+		}
+		if len(body) > 0 && !c.frame(binary.BigEndian.Uint16(head[6:]), body) {
+			return
+		}
+	}
+}
+
+var names = map[uint64]string{0x10: "open", 0x11: "begin", 0x12: "attach", 0x13: "flow", 0x14: "transfer", 0x15: "disposition", 0x16: "detach", 0x17: "end", 0x18: "close"}
+
+// frame handles a frame, and reports whether the connection continues.
+func (c *connection) frame(channel uint16, body []byte) bool {
+	c.broker.mu.Lock()
+	defer c.broker.mu.Unlock()
+	r := wire.NewReader(body)
+	code, _ := r.Descriptor()
+	c.broker.frames = append(c.broker.frames, Frame{c.number, int(channel), names[code], body})
+	fields, rest := fieldsOf(body)
+	switch code {
+	case 0x10:
+		c.container = text(at(fields, 0))
+		c.write(channel, composite(0x10, wire.AppendString(nil, "amqptest")))
+	case 0x11: // remote-channel, next-outgoing-id, incoming-window, outgoing-window
+		c.write(channel, composite(0x11, []byte{0x60, byte(channel >> 8), byte(channel)}, wire.AppendUint(nil, 0), wire.AppendUint(nil, 1<<30), wire.AppendUint(nil, 1<<30)))
+	case 0x12:
+		c.attach(channel, fields)
+	case 0x13:
+		if l := c.links[[2]uint32{uint32(channel), number(at(fields, 4))}]; l != nil && len(at(fields, 4)) > 0 && l.Receiver {
+			l.credit = number(at(fields, 5)) + number(at(fields, 6)) - l.count
+			l.from.deliver()
+			if drain := at(fields, 8); len(drain) > 0 && drain[0] == 0x41 {
+				l.count += l.credit
+				l.credit = 0
+				c.flow(l, true)
+			}
+		}
+	case 0x14:
+		c.transfer(channel, fields, rest)
+	case 0x15:
+		c.disposition(channel, fields)
+	case 0x16:
+		closed := at(fields, 1)
+		c.detach(channel, number(at(fields, 0)), len(closed) > 0 && closed[0] == 0x41)
+		c.write(channel, composite(0x16, at(fields, 0), wire.AppendBoolean(nil, true)))
+	case 0x17:
+		c.endSession(int(channel))
+		c.write(channel, composite(0x17))
+	case 0x18:
+		c.write(channel, composite(0x18))
+		return false
+	}
+	return true
+}
+
+// endSession ends the links of a session, or all links for -1.
+func (c *connection) endSession(channel int) {
+	for key := range c.links {
+		if channel < 0 || key[0] == uint32(channel) {
+			c.detach(uint16(key[0]), key[1], false)
+		}
+	}
+}
+
+func (c *connection) write(channel uint16, body []byte) {
+	if c.out == nil { // connection ended
+		return
+	}
+	f := binary.BigEndian.AppendUint32(nil, uint32(8+len(body)))
+	c.out <- append(append(f, 2, 0, byte(channel>>8), byte(channel)), body...)
+}
