@@ -1,11 +1,12 @@
 // Package amqptest has a small in-memory AMQP 1.0 broker for tests. It records the frames that its
 // clients send, and supports queues, topics, subscriptions and temporary destinations like a JMS
-// broker. It settles what it receives and ignores selectors.
+// broker. It ignores selectors and sends no heartbeats.
 package amqptest
 
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
@@ -21,8 +22,18 @@ type Broker struct {
 	// Password, unless it is "", is the one that SASL PLAIN must give.
 	Password string
 
+	// Delay returns how long an accepted message is kept from its queue. It may be nil.
+	Delay func(message []byte) time.Duration
+
+	Product          string // announced in the open
+	Sessions         int    // unless it is 0, a connection that begins more is dropped
+	UniqueIDs        bool   // refuse a container-id that is in use, as ActiveMQ does
+	RequeuesRejected bool
+	NeverSettles     bool // store received messages, but send no outcome
+
 	mu          sync.Mutex
 	connections int
+	live        []*connection
 	made        int // number of temporary destinations created
 	frames      []Frame
 	queues      map[string]*queue // by address
@@ -47,6 +58,7 @@ type Attach struct {
 	Durable      bool // terminus durable and never expiring
 	Capabilities []string
 	source       []byte
+	browses      bool
 }
 
 // An Answer changes the normal answer to an attach.
@@ -82,6 +94,16 @@ func (b *Broker) Publish(address string, message []byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.publish(address, message)
+}
+
+// Messages returns the messages of a queue that no receiver holds.
+func (b *Broker) Messages(address string) (messages [][]byte) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, m := range b.queue(address).messages {
+		messages = append(messages, m.body)
+	}
+	return messages
 }
 
 // Subscriptions returns the names of the existing durable subscriptions.

@@ -20,6 +20,11 @@ func composite(descriptor uint64, fields ...[]byte) []byte {
 	return append(binary.BigEndian.AppendUint32(b, uint32(len(fields))), items...)
 }
 
+// mapOf encodes a map with one symbol as key.
+func mapOf(key string, value []byte) []byte {
+	return wire.End(append(wire.AppendSymbol(wire.Begin(nil), key), value...), 0, wire.Map, 2)
+}
+
 // fieldsOf returns the encoded fields of a composite, and the bytes after it.
 func fieldsOf(b []byte) (fields [][]byte, rest []byte) {
 	if len(b) == 0 || b[0] == 0x40 {

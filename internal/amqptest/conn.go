@@ -1,6 +1,7 @@
 package amqptest
 
 import (
+	"cmp"
 	"encoding/binary"
 	"io"
 	"net"
@@ -9,10 +10,14 @@ import (
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
+const maxFrame = 1 << 20
+
 type connection struct {
 	broker    *Broker
 	number    int
 	container string
+	socket    net.Conn
+	maxFrame  uint32 // of the client
 	out       chan []byte
 	links     map[[2]uint32]*link // by channel and handle
 	delivery  uint32
@@ -22,8 +27,9 @@ type connection struct {
 func (b *Broker) Dial() net.Conn {
 	here, there := net.Pipe()
 	b.mu.Lock()
-	c := &connection{broker: b, number: b.connections, out: make(chan []byte, 1000), links: map[[2]uint32]*link{}}
+	c := &connection{broker: b, socket: there, number: b.connections, out: make(chan []byte, 1000), links: map[[2]uint32]*link{}}
 	b.connections++
+	b.live = append(b.live, c)
 	b.mu.Unlock()
 	out, written := c.out, make(chan struct{})
 	go func() {
@@ -41,6 +47,7 @@ func (b *Broker) Dial() net.Conn {
 		b.mu.Lock()
 		c.endSession(-1)
 		c.out = nil
+		b.live = slices.DeleteFunc(b.live, func(other *connection) bool { return other == c })
 		b.mu.Unlock()
 		close(out)
 		<-written
@@ -66,7 +73,7 @@ func (c *connection) serve(there net.Conn) {
 			return
 		}
 		size := binary.BigEndian.Uint32(head)
-		if size < 8 || size > 1<<20 {
+		if size < 8 || size > maxFrame {
 			return
 		}
 		body := make([]byte, size-8)
@@ -91,9 +98,11 @@ func (c *connection) frame(channel uint16, body []byte) bool {
 	fields, rest := fieldsOf(body)
 	switch code {
 	case 0x10:
-		c.container = text(at(fields, 0))
-		c.write(channel, composite(0x10, wire.AppendString(nil, "amqptest")))
+		return c.open(fields)
 	case 0x11: // remote-channel, next-outgoing-id, incoming-window, outgoing-window
+		if most := c.broker.Sessions; most > 0 && int(channel) >= most {
+			return false
+		}
 		c.write(channel, composite(0x11, []byte{0x60, byte(channel >> 8), byte(channel)}, wire.AppendUint(nil, 0), wire.AppendUint(nil, 1<<30), wire.AppendUint(nil, 1<<30)))
 	case 0x12:
 		c.attach(channel, fields)
@@ -113,8 +122,11 @@ func (c *connection) frame(channel uint16, body []byte) bool {
 		c.disposition(channel, fields)
 	case 0x16:
 		closed := at(fields, 1)
+		l := c.links[[2]uint32{uint32(channel), number(at(fields, 0))}]
 		c.detach(channel, number(at(fields, 0)), len(closed) > 0 && closed[0] == 0x41)
-		c.write(channel, composite(0x16, at(fields, 0), wire.AppendBoolean(nil, true)))
+		if l != nil && !l.detached { // otherwise this was the client's answer
+			c.write(channel, composite(0x16, at(fields, 0), closed))
+		}
 	case 0x17:
 		c.endSession(int(channel))
 		c.write(channel, composite(0x17))
@@ -122,6 +134,29 @@ func (c *connection) frame(channel uint16, body []byte) bool {
 		c.write(channel, composite(0x18))
 		return false
 	}
+	return true
+}
+
+// open answers an open, and reports whether the connection continues.
+func (c *connection) open(fields [][]byte) bool {
+	b, id := c.broker, text(at(fields, 0))
+	refused := b.UniqueIDs && slices.ContainsFunc(b.live, func(other *connection) bool { return other.container == id })
+	var channelMax, properties []byte
+	if b.Sessions > 0 {
+		channelMax = binary.BigEndian.AppendUint16([]byte{0x60}, uint16(b.Sessions-1))
+	}
+	if refused {
+		properties = mapOf("amqp:connection-establishment-failed", wire.AppendBoolean(nil, true))
+	} else if b.Product != "" {
+		properties = mapOf("product", wire.AppendString(nil, b.Product))
+	}
+	c.write(0, composite(0x10, wire.AppendString(nil, "amqptest"), nil, nil, channelMax, nil, nil, nil, nil, nil, properties))
+	if refused {
+		info := mapOf("invalid-field", wire.AppendSymbol(nil, "container-id"))
+		c.write(0, composite(0x18, composite(0x1d, wire.AppendSymbol(nil, "amqp:invalid-field"), nil, info)))
+		return false
+	}
+	c.container, c.maxFrame = id, min(cmp.Or(number(at(fields, 2)), maxFrame), maxFrame)
 	return true
 }
 

@@ -1,8 +1,10 @@
 package amqptest
 
 import (
+	"encoding/binary"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
@@ -17,6 +19,7 @@ type link struct {
 	unsettled map[uint32]message
 	delivery  []byte // id of the incoming delivery
 	partial   []byte // its payload so far
+	detached  bool   // by the broker, which waits for the answer
 }
 
 func (c *connection) attach(channel uint16, fields [][]byte) {
@@ -33,6 +36,7 @@ func (c *connection) attach(channel uint16, fields [][]byte) {
 	capabilities := at(terminus, 6)
 	if a.Receiver {
 		capabilities = at(terminus, 10)
+		a.browses = text(at(terminus, 6)) == "copy"
 	}
 	a.Capabilities = symbols(capabilities)
 
@@ -94,6 +98,26 @@ func (c *connection) attach(channel uint16, fields [][]byte) {
 // window is the credit of a sender.
 const window = 1000
 
+// send uses a credit for a delivery, in as many frames as it needs.
+func (l *link) send(payload []byte, abort bool) {
+	const overhead = 64 // of a frame with its transfer
+	c, handle := l.conn, wire.AppendUint(nil, l.Handle)
+	tag := binary.BigEndian.AppendUint32([]byte{0xa0, 4}, c.delivery)
+	for more := true; more; {
+		n := min(len(payload), int(c.maxFrame)-overhead)
+		more = n < len(payload)
+		transfer := composite(0x14, handle, wire.AppendUint(nil, c.delivery), tag, wire.AppendUint(nil, 0), nil, wire.AppendBoolean(nil, more || abort))
+		c.write(l.channel, append(transfer, payload[:n]...))
+		payload = payload[n:]
+	}
+	if abort {
+		c.write(l.channel, composite(0x14, handle, nil, nil, nil, nil, nil, nil, nil, nil, wire.AppendBoolean(nil, true)))
+	}
+	l.credit--
+	l.count++
+	c.delivery++
+}
+
 func (c *connection) transfer(channel uint16, fields [][]byte, message []byte) {
 	l := c.links[[2]uint32{uint32(channel), number(at(fields, 0))}]
 	if l == nil {
@@ -114,8 +138,15 @@ func (c *connection) transfer(channel uint16, fields [][]byte, message []byte) {
 	if c.broker.Outcome != nil {
 		state = c.broker.Outcome(l.Address, message)
 	}
-	if slices.Equal(state, Accepted()) {
-		c.broker.publish(l.Address, message)
+	switch b := c.broker; {
+	case !slices.Equal(state, Accepted()):
+	case b.Delay != nil && b.Delay(message) > 0:
+		time.AfterFunc(b.Delay(message), func() { b.Publish(l.Address, message) })
+	default:
+		b.publish(l.Address, message)
+	}
+	if c.broker.NeverSettles {
+		return
 	}
 	c.write(channel, composite(0x15, wire.AppendBoolean(nil, true), l.delivery, nil, wire.AppendBoolean(nil, true), state))
 }
@@ -132,7 +163,7 @@ func (c *connection) disposition(channel uint16, fields [][]byte) {
 		for id := first; id <= last && l.channel == channel; id++ {
 			if m, ok := l.unsettled[id]; ok {
 				delete(l.unsettled, id)
-				if state == 0x26 || state == 0x27 {
+				if state == 0x26 || state == 0x27 || state == 0x25 && c.broker.RequeuesRejected {
 					l.from.takeBack(m)
 				}
 			}
@@ -172,6 +203,9 @@ func (c *connection) detach(channel uint16, handle uint32, closed bool) {
 		if kept == q {
 			delete(b.kept, name)
 		}
+	}
+	if b.topics[q.address] == nil { // a browser
+		return
 	}
 	b.topics[q.address] = slices.DeleteFunc(b.topics[q.address], func(other *queue) bool { return other == q })
 }

@@ -1,11 +1,8 @@
 package amqptest
 
 import (
-	"encoding/binary"
 	"slices"
 	"strings"
-
-	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
 // A queue holds the messages and receivers of a queue or subscription.
@@ -69,6 +66,9 @@ func (b *Broker) topic(address string) {
 func (c *connection) source(a Attach) *queue {
 	b := c.broker
 	if !slices.ContainsFunc(a.Capabilities, isTopic) {
+		if a.browses {
+			return &queue{address: a.Address, messages: slices.Clone(b.queue(a.Address).messages)}
+		}
 		return b.queue(a.Address)
 	}
 	b.topic(a.Address)
@@ -115,13 +115,7 @@ func (q *queue) deliver() {
 		q.links = append(slices.Delete(q.links, i, i+1), l)
 		m := q.messages[0]
 		q.messages = q.messages[1:]
-		c := l.conn
-		l.credit--
-		l.count++
-		l.unsettled[c.delivery] = m
-		tag := []byte{0xa0, 4, 0, 0, 0, 0}
-		binary.BigEndian.PutUint32(tag[2:], c.delivery)
-		c.write(l.channel, append(composite(0x14, wire.AppendUint(nil, l.Handle), wire.AppendUint(nil, c.delivery), tag, wire.AppendUint(nil, 0)), m.body...))
-		c.delivery++
+		l.unsettled[l.conn.delivery] = m
+		l.send(m.body, false)
 	}
 }

@@ -1,0 +1,160 @@
+package amqpjms
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/stretchr/testify/require"
+)
+
+func TestClientKeepsDurableSubscription(t *testing.T) {
+	withRigs(t, map[string]func(*rig){
+		"Close":              func(*rig) {},
+		"context ends":       func(*rig) { time.Sleep(time.Hour) },
+		"connection is lost": func(g *rig) { g.broker.Cut() },
+		"plain detach":       func(g *rig) { g.broker.Detach("news") },
+		"unparsable message": func(g *rig) { g.broker.Publish("news", []byte{0xff}) },
+		"large message":      func(g *rig) { g.publish("news", strings.Repeat("x", 200)) },
+	}, func(t *testing.T, g *rig, event func(*rig)) {
+		g.options.MaxMessageSize = 100
+		g.dial()
+		g.consume(newsSubscriber(), nil, failFor("backlog", io.EOF))
+		g.publish("news", "backlog")
+		event(g)
+		time.Sleep(time.Second)
+		require.NoError(t, g.Close(t.Context()))
+		g.dial()
+		g.consume(newsSubscriber(), nil, nil)
+		require.Equal(t, "backlog", g.handled.String())
+	})
+}
+
+func TestClientUnsubscribes(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		ended := g.consume(newsSubscriber(), nil, nil)
+		require.ErrorContains(t, g.Unsubscribe(t.Context(), newsSubscriber()), "in use")
+		require.ErrorContains(t, <-g.consume(newsSubscriber(), nil, nil), "in use")
+		require.ErrorContains(t, g.Unsubscribe(t.Context(), fromQueue("q")), "not durable")
+		require.NoError(t, <-ended)
+		require.Len(t, g.broker.Subscriptions(), 1)
+		for range 2 {
+			require.NoError(t, g.Unsubscribe(t.Context(), newsSubscriber()))
+			require.Empty(t, g.broker.Subscriptions())
+		}
+	})
+}
+
+func TestClientSharesSubscription(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		from := newsSubscriber()
+		from.Shared = true
+		require.Empty(t, g.consume(from, nil, nil))
+		require.Empty(t, g.consume(from, nil, nil))
+		g.publish("news", "1")
+		require.Equal(t, "1", g.handled.String())
+		require.Empty(t, g.logs.String())
+		from.Selector = "n = 1"
+		require.ErrorContains(t, <-g.consume(from, nil, nil), "another topic or selector")
+	})
+}
+
+func TestClientAttachesAgainAfterOldHandlers(t *testing.T) {
+	withRigs(t, map[string]func(*amqptest.Broker){
+		"connection is lost": (*amqptest.Broker).Cut,
+		"link is lost":       func(b *amqptest.Broker) { b.Detach("q") },
+	}, func(t *testing.T, g *rig, fault func(*amqptest.Broker)) {
+		g.dial()
+		g.publish("q", "a/1", "a/2")
+		o := &ConsumeOptions{Handlers: 2, Attached: func() { fmt.Fprint(&g.handled, "attached") }}
+		ended := g.consume(fromQueue("q"), o, func(context.Context, View) error {
+			time.Sleep(time.Minute) // longer than the grace
+			return nil
+		})
+		fault(g.broker)
+		require.NoError(t, <-ended)
+		require.Equal(t, "attached a/1 attached a/1 a/2", g.handled.String())
+	})
+}
+
+func TestClientRetriesOnlyPassingRefusals(t *testing.T) {
+	type row struct {
+		refusals []string // of the first attaches
+		want     string
+	}
+	withRigs(t, map[string]row{
+		"invalid selector":   {[]string{"amqp:invalid-field"}, "invalid-field"},
+		"no permission":      {[]string{"amqp:unauthorized-access"}, "unauthorized"},
+		"no queue":           {[]string{"amqp:not-found"}, "not-found"},
+		"locked":             {refusals: []string{"amqp:resource-locked", "amqp:resource-locked"}},
+		"broker is starting": {refusals: []string{"", "amqp:not-found"}},
+	}, func(t *testing.T, g *rig, row row) {
+		g.broker.Answer = func(amqptest.Attach) (a amqptest.Answer) {
+			if len(row.refusals) > 0 {
+				a.Refuse, row.refusals = row.refusals[0], row.refusals[1:]
+			}
+			return a
+		}
+		g.dial()
+		ended := g.consume(fromQueue("q"), nil, nil)
+		g.broker.Detach("q")
+		g.publish("q", "1")
+		if row.want != "" {
+			require.ErrorContains(t, <-ended, row.want)
+			return
+		}
+		require.NoError(t, <-ended)
+		require.Equal(t, "1", g.handled.String())
+	})
+}
+
+func TestClientChecksConsumer(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.options.ClientID = ""
+		g.dial()
+		for want, from := range map[string]Consumer{
+			"no client id (ClientOptions.ClientID)": newsSubscriber(),
+			"not that of the connection":            {Destination: Queue.Named("q"), ClientID: "other"},
+			"use Client.Request":                    {Destination: Destination{Kind: TemporaryQueue}},
+			"Consumer.AnySelector":                  {Destination: Queue.Named("q"), Selector: "n =="},
+			"AMQPriority":                           {Destination: Topic.Named("news"), Selector: "JMSPriority > 4"},
+			"fully qualified":                       {Destination: Topic.Named("a::b"), Subscription: "s", Durable: true, Shared: true, AnySelector: true},
+		} {
+			require.ErrorContains(t, <-g.consume(from, nil, nil), want)
+		}
+		require.NoError(t, <-g.consume(Consumer{Destination: Topic.Named("news"), Selector: "JMSPriority > 4", AnySelector: true}, nil, nil))
+		require.Equal(t, 1, g.frames("attach", ""))
+	})
+}
+
+func TestClientChecksLinkOptions(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		type options = amqp.ReceiverOptions
+		for field, change := range map[string]func(*options){
+			"Credit":                    func(o *options) { o.Credit = 10 },
+			"DynamicAddress":            func(o *options) { o.DynamicAddress = true },
+			"MaxMessageSize":            func(o *options) { o.MaxMessageSize = 1 },
+			"Name":                      func(o *options) { o.Name = "other" },
+			"RequestedSenderSettleMode": func(o *options) { o.RequestedSenderSettleMode = amqp.SenderSettleModeMixed.Ptr() },
+			"SourceCapabilities":        func(o *options) { o.SourceCapabilities[0] = "queue" },
+			"SourceDistributionMode":    func(o *options) { o.SourceDistributionMode = "move" },
+			"SourceDurability":          func(o *options) { o.SourceDurability = amqp.DurabilityNone },
+			"SourceExpiryPolicy":        func(o *options) { o.SourceExpiryPolicy = amqp.ExpiryPolicyLinkDetach },
+		} {
+			require.ErrorContains(t, <-g.consume(newsSubscriber(), &ConsumeOptions{Link: change}, nil), "link option "+field)
+		}
+		g.consume(Consumer{Destination: Queue.Named("q"), Selector: "n = 1"}, &ConsumeOptions{Link: func(o *options) {
+			o.Filters = []amqp.LinkFilter{amqp.NewLinkFilter("own-filter", 1, "a")}
+		}}, nil)
+		require.Equal(t, 1, g.frames("attach", "own-filter"))
+		require.Equal(t, 1, g.frames("attach", "n = 1"))
+	})
+}

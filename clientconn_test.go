@@ -1,0 +1,61 @@
+package amqpjms
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestClientKeepsToChannelMax(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Sessions = 4
+		g.dial()
+		g.consume(fromQueue("a"), nil, nil)
+		g.consume(fromQueue("b"), nil, nil)
+		require.ErrorContains(t, <-g.consume(fromQueue("c"), nil, nil), "dial another Client")
+		sent := make(chan error, 20)
+		for i := range cap(sent) {
+			go func() { sent <- g.sendText(strconv.Itoa(i), "1") }()
+		}
+		for range cap(sent) {
+			require.NoError(t, <-sent)
+		}
+		require.Equal(t, 1, g.frames("open", ""))
+	})
+}
+
+// Replies take a session too, which must not cost a consumer its place after a reconnect.
+func TestClientKeepsConsumersAtChannelMax(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Sessions = 4
+		g.dial()
+		g.publish("slow", "1")
+		g.consume(fromQueue("q"), nil, g.echo)
+		ended := g.consume(fromQueue("slow"), nil, func(context.Context, View) error {
+			time.Sleep(5 * time.Second)
+			return nil
+		})
+		g.broker.Cut()
+		time.Sleep(time.Second)
+		require.NoError(t, <-g.request(NewText("2")))
+		time.Sleep(time.Minute)
+		require.NoError(t, g.Close(t.Context()))
+		require.NoError(t, <-ended)
+		require.Empty(t, g.stored("slow"))
+	})
+}
+
+func TestClientCachesLinksUpToBound(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		for i := range maxSenders + 5 {
+			require.NoError(t, errors.Join(g.sendText("busy", "1"), g.sendText(strconv.Itoa(i), "1")))
+		}
+		require.Equal(t, 1, g.frames("attach", "busy"))
+		require.Equal(t, maxSenders, g.frames("begin", "")-g.frames("end", ""))
+	})
+}

@@ -1,0 +1,187 @@
+package amqpjms
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/stretchr/testify/require"
+)
+
+// failFor returns a handler that fails for one text.
+func failFor(text string, err error) func(context.Context, View) error {
+	return func(_ context.Context, v View) error {
+		if textIn(v) == text {
+			return err
+		}
+		return nil
+	}
+}
+
+func TestClientConsumeRetriesWhileGroupWaits(t *testing.T) {
+	withRigs(t, map[string]func() error{
+		"error": func() error { return errors.New("database is down") },
+		"panic": func() error { panic("database is down") },
+	}, func(t *testing.T, g *rig, fail func() error) {
+		g.dial()
+		g.publish("q", "a/1", "a/2", "b/1", "none")
+		start := time.Now()
+		ended := g.consume(fromQueue("q"), nil, func(_ context.Context, v View) error {
+			if textIn(v) == "a/1" && time.Since(start) < 5*time.Minute {
+				return fail()
+			}
+			return nil
+		})
+		require.NoError(t, <-ended)
+		require.Equal(t, "b/1 none a/1 a/2", g.handled.String())
+		require.Equal(t, 7+29, strings.Count(g.logs.String(), "database is down"), "7 pauses take 12.7 s, and the others 10 s each")
+		require.Equal(t, 4, g.frames("disposition", string(amqptest.Accepted())))
+		require.Empty(t, g.stored("q"))
+	})
+}
+
+func TestClientConsumeLogsStall(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", "a/1", "a/2", "b/1")
+		g.consume(fromQueue("q"), &ConsumeOptions{Held: 2}, failFor("a/1", io.EOF))
+		time.Sleep(30 * time.Second)
+		require.Len(t, g.stored("q"), 1)
+		require.Equal(t, 1, strings.Count(g.logs.String(), "ConsumeOptions.Attempts"))
+	})
+}
+
+func TestClientConsumeGivesUp(t *testing.T) {
+	type row struct {
+		options ConsumeOptions
+		err     error
+		retries int
+	}
+	bad := errors.New("bad order")
+	withRigs(t, map[string]row{
+		"permanent":    {err: fmt.Errorf("wrapped: %w", Permanent(bad))},
+		"last attempt": {ConsumeOptions{Attempts: 3}, bad, 2},
+		"no key":       {options: ConsumeOptions{Key: func(v View) (GroupKey, error) { return GroupKey{}, failFor("a/"+privateBody, bad)(t.Context(), v) }}},
+	}, func(t *testing.T, g *rig, row row) {
+		g.dial()
+		g.publish("q", "a/"+privateBody, "a/2")
+		require.NoError(t, <-g.consume(fromQueue("q"), &row.options, failFor("a/"+privateBody, row.err)))
+		require.Equal(t, "a/2", g.handled.String())
+		require.Equal(t, row.retries, strings.Count(g.logs.String(), "will retry"))
+		require.Contains(t, g.logs.String(), "given up")
+		require.Equal(t, 1, g.frames("disposition", "bad order"))
+	})
+	require.NoError(t, Permanent(nil))
+	require.ErrorIs(t, Permanent(bad), bad)
+}
+
+func TestClientConsumePacesReturningRejection(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.options.Peer, g.broker.RequeuesRejected = BrokerJ(), true
+		g.dial()
+		g.publish("q", "a/1", "a/2")
+		g.consume(fromQueue("q"), nil, failFor("a/1", Permanent(io.EOF)))
+		time.Sleep(time.Second)
+		require.Equal(t, "a/2", g.handled.String())
+		require.Equal(t, 9, g.frames("disposition", "EOF"), "pauses of 0, 25, … 200 ms take 900 ms")
+	})
+}
+
+func TestClientConsumeAcceptsOnlyCopiedDeadLetter(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		start, calls := time.Now(), 0
+		g.broker.Outcome = func(string, []byte) []byte {
+			if time.Since(start) < time.Minute {
+				return amqptest.Released()
+			}
+			return amqptest.Accepted()
+		}
+		g.dial()
+		g.publish("q", privateBody)
+		ended := g.consume(fromQueue("q"), &ConsumeOptions{DeadLetter: Queue.Named("dead")}, func(context.Context, View) error {
+			calls++
+			return Permanent(io.EOF)
+		})
+		time.Sleep(59 * time.Second)
+		require.Zero(t, g.frames("disposition", ""))
+		require.NoError(t, <-ended)
+		require.Equal(t, 1, calls)
+		require.Len(t, g.stored("dead"), 1)
+		require.Equal(t, 1, g.frames("disposition", string(amqptest.Accepted())))
+	})
+}
+
+func TestClientConsumeLeavesLargeMessage(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.options.MaxMessageSize = 1000
+		g.dial()
+		g.publish("q", "1", strings.Repeat("x", 200_000), "3")
+		err := <-g.consume(fromQueue("q"), &ConsumeOptions{Attempts: 1, DeadLetter: Queue.Named("dead")}, nil)
+		require.ErrorContains(t, err, "ClientOptions.MaxMessageSize")
+		require.Equal(t, "1", g.handled.String())
+		require.Len(t, g.stored("q"), 2)
+		require.Empty(t, g.stored("dead"))
+	})
+}
+
+func TestClientConsumeSkipsAbortedDeliveries(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.consume(fromQueue("q"), &ConsumeOptions{Held: 1}, nil)
+		for _, text := range []string{"1", "2", "3"} {
+			g.broker.Abort("q", []byte("\x00\x53\x77\xa1\x01x"))
+			g.publish("q", text)
+		}
+		require.Equal(t, "1 2 3", g.handled.String())
+		require.Equal(t, 3, g.frames("disposition", ""))
+		require.Empty(t, g.logs.String())
+	})
+}
+
+func TestClientBrowserRemovesNothing(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", "1", "2")
+		require.NoError(t, <-g.consume(Consumer{Destination: Queue.Named("q"), Browse: true}, nil, nil))
+		require.Equal(t, "1 2", g.handled.String())
+		require.Len(t, g.stored("q"), 2)
+	})
+}
+
+func TestClientConsumeSkipsExpired(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		must(g.Send(t.Context(), Producer{Destination: Queue.Named("q"), TimeToLive: time.Second}, NewText("old")))
+		g.publish("q", "new")
+		time.Sleep(2 * time.Second)
+		g.consume(fromQueue("q"), &ConsumeOptions{SkipExpired: true}, nil)
+		require.Equal(t, "new", g.handled.String())
+	})
+}
+
+func TestClientConsumeOptionErrors(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		for want, o := range map[string]ConsumeOptions{
+			"ConsumeOptions.Handlers":   {Handlers: -1},
+			"ConsumeOptions.Held":       {Handlers: 2, Held: 1},
+			"ConsumeOptions.Grace":      {Grace: -1},
+			"ConsumeOptions.Attempts":   {Attempts: -1},
+			"ConsumeOptions.DeadLetter": {DeadLetter: Queue.Named("")},
+			"want a queue":              {DeadLetter: Topic.Named("dead")},
+			"own queue":                 {DeadLetter: Queue.Named("q")},
+			"a browser":                 {DeadLetter: Queue.Named("dead")},
+		} {
+			err := <-g.consume(Consumer{Destination: Queue.Named("q"), Browse: want == "a browser"}, &o, nil)
+			require.ErrorContains(t, err, want)
+			require.ErrorAs(t, err, new(*ValueError))
+		}
+		require.ErrorContains(t, g.Consume(t.Context(), fromQueue("q"), nil, nil), "handler")
+		require.Zero(t, g.frames("attach", ""))
+	})
+}

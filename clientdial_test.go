@@ -1,0 +1,120 @@
+package amqpjms
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"io"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/stretchr/testify/require"
+)
+
+func TestClientDialErrors(t *testing.T) {
+	type row struct {
+		url     string
+		options ClientOptions
+		want    string
+	}
+	withRigs(t, map[string]row{
+		"scheme":            {url: "tcp://user:hunter2@127.0.0.1", want: "want amqp://"},
+		"no host":           {url: "amqp://user:hunter2@", want: "want amqp://"},
+		"bad escape":        {url: "amqp://user:hunter2%@127.0.0.1", want: "percent-encoded"},
+		"slash in password": {url: "amqp://user:1/hunter2@127.0.0.1", want: "percent-encode"},
+		"query":             {url: rigURL + "?a=b", want: "path or query"},
+		"wrong password":    {url: "amqp://user:hunter22@127.0.0.1", want: "refused the credentials"},
+		"no password":       {url: "amqp://127.0.0.1", want: "refused the credentials"},
+		"failover":          {rigURL, ClientOptions{Failover: []string{rigPassword}}, "URL number 2"},
+		"two ids":           {rigURL, ClientOptions{ClientID: "a", Conn: amqp.ConnOptions{ContainerID: "b"}}, "ClientOptions.ClientID"},
+		"invalid id":        {rigURL, ClientOptions{ClientID: "\xff"}, "UTF-8"},
+		"message size":      {rigURL, ClientOptions{MaxMessageSize: -1}, "ClientOptions.MaxMessageSize"},
+		"small frames":      {rigURL, ClientOptions{Conn: amqp.ConnOptions{MaxFrameSize: 511}}, "MaxFrameSize"},
+		"large frames":      {rigURL, ClientOptions{Conn: amqp.ConnOptions{MaxFrameSize: 16<<20 + 1}}, "MaxFrameSize"},
+		"unused TLS":        {rigURL, ClientOptions{Conn: amqp.ConnOptions{TLSConfig: &tls.Config{}}}, "use amqps"},
+	}, func(t *testing.T, g *rig, row row) {
+		start := time.Now()
+		row.options.DialContext = g.options.DialContext
+		g.options = row.options
+		err := g.dialURL(row.url)
+		require.ErrorContains(t, err, row.want)
+		require.NotContains(t, err.Error(), rigPassword)
+		require.Zero(t, time.Since(start), "retried")
+	})
+}
+
+func TestClientDialFailsIfNoURLAnswers(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.options.Failover = []string{"amqps://127.0.0.1"}
+		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
+			silent, _ := net.Pipe()
+			return silent, nil
+		}
+		err := g.dialURL(rigURL)
+		require.ErrorContains(t, err, "127.0.0.1:5672")
+		require.ErrorContains(t, err, "127.0.0.1:5671")
+	})
+}
+
+func TestClientDialWaitsForClientID(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.UniqueIDs = true
+		g.dial()
+		_, err := Dial(g.within(time.Second), rigURL, &g.options)
+		require.ErrorContains(t, err, "client id is in use")
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+
+		old := g.Client
+		dialed := inBackground(func() error { return g.dialURL(rigURL) })
+		require.Empty(t, dialed)
+		require.NoError(t, errors.Join(old.Close(t.Context()), <-dialed))
+	})
+}
+
+func TestOpenReportsWhyConnectionWasRefused(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.UniqueIDs = true
+		g.dial()
+		conn := must(amqp.NewConn(t.Context(), g.broker.Dial(), &amqp.ConnOptions{ContainerID: "billing"}))
+		defer conn.Close()
+		_, err := fromQueue("q").Open(t.Context(), conn, 1, 1)
+		require.ErrorAs(t, err, new(*amqp.ConnError))
+		require.ErrorContains(t, err, "container-id")
+	})
+}
+
+func TestClientVerifiesTLS(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+		template := &x509.Certificate{IPAddresses: []net.IP{{127, 0, 0, 1}}, NotAfter: time.Now().Add(time.Hour)}
+		der := must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))
+		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
+			here, there := net.Pipe()
+			front := tls.Server(there, &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}})
+			back := g.broker.Dial()
+			relay := func(to, from net.Conn) {
+				_, _ = io.Copy(to, from)
+				there.Close()
+				back.Close()
+			}
+			go func() {
+				_ = front.Handshake() // if it fails, so do the relays
+				go relay(front, back)
+				relay(back, front)
+			}()
+			return here, nil
+		}
+		const url = "amqps://user:" + rigPassword + "@127.0.0.1"
+		require.ErrorAs(t, g.dialURL(url), new(*tls.CertificateVerificationError))
+		g.options.Conn.TLSConfig = &tls.Config{RootCAs: x509.NewCertPool()}
+		g.options.Conn.TLSConfig.RootCAs.AddCert(must(x509.ParseCertificate(der)))
+		require.ErrorAs(t, g.dialURL("amqps://localhost"), new(x509.HostnameError))
+		require.NoError(t, g.dialURL(url))
+		require.NoError(t, g.sendText("q", "1"))
+	})
+}

@@ -1,0 +1,200 @@
+package amqpjms
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/stretchr/testify/require"
+)
+
+// A rig is a Client and its broker in a synctest bubble, which fails if Close leaves a goroutine.
+type rig struct {
+	*Client
+	t             *testing.T
+	broker        *amqptest.Broker
+	options       ClientOptions
+	down          atomic.Bool // dialing fails
+	logs, handled journal
+}
+
+// The rig fails if its log has one of these.
+const rigPassword, privateBody = "hunter2", "private body"
+
+const rigURL = "amqp://user:" + rigPassword + "@127.0.0.1"
+
+func withRig(t *testing.T, test func(*testing.T, *rig)) {
+	synctest.Test(t, func(t *testing.T) {
+		g := &rig{t: t, broker: &amqptest.Broker{Product: "apache-activemq-artemis", Password: rigPassword}}
+		g.options = ClientOptions{ClientID: "billing", Conn: amqp.ConnOptions{IdleTimeout: -1}, Logger: slog.New(slog.NewTextHandler(&g.logs, nil))}
+		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
+			if g.down.Load() {
+				return nil, errors.New("broker is down")
+			}
+			return g.broker.Dial(), nil
+		}
+		defer func() {
+			if g.Client != nil {
+				require.NoError(t, g.Close(g.within(time.Minute)))
+			}
+			require.NotContains(t, g.logs.String(), rigPassword)
+			require.NotContains(t, g.logs.String(), privateBody)
+		}()
+		test(t, g)
+	})
+}
+
+// withRigs runs a test for each row of a table.
+func withRigs[Row any](t *testing.T, rows map[string]Row, test func(*testing.T, *rig, Row)) {
+	for name, row := range rows {
+		t.Run(name, func(t *testing.T) { withRig(t, func(t *testing.T, g *rig) { test(t, g, row) }) })
+	}
+}
+
+func (g *rig) dial() { require.NoError(g.t, g.dialURL(rigURL)) }
+
+func (g *rig) dialURL(url string) (err error) {
+	g.Client, err = Dial(g.within(time.Minute), url, &g.options)
+	return err
+}
+
+func (g *rig) within(d time.Duration) context.Context {
+	ctx, cancel := context.WithTimeout(g.t.Context(), d)
+	g.t.Cleanup(cancel)
+	return ctx
+}
+
+// crash ends the connections, and refuses new ones while g.down is set.
+func (g *rig) crash() {
+	g.down.Store(true)
+	g.broker.Cut()
+	synctest.Wait()
+}
+
+// answer sets how the broker answers attaches to an address.
+func (g *rig) answer(address string, answer amqptest.Answer) {
+	g.broker.Answer = func(a amqptest.Attach) amqptest.Answer {
+		if a.Address == address {
+			return answer
+		}
+		return amqptest.Answer{}
+	}
+}
+
+// publish stores messages at the broker. A text such as "a/1" is in group "a".
+func (g *rig) publish(address string, texts ...string) {
+	for _, text := range texts {
+		m := &amqp.Message{Value: text}
+		if group, _, ok := strings.Cut(text, "/"); ok {
+			m.Properties = &amqp.MessageProperties{GroupID: &group}
+		}
+		g.broker.Publish(address, must(m.MarshalBinary()))
+	}
+	synctest.Wait()
+}
+
+func (g *rig) sendText(queue, text string) error {
+	_, err := g.Send(g.within(time.Minute), toQueue(queue), NewText(text))
+	return err
+}
+
+// consume runs Consume for up to an hour, and notes each text that handle, unless it is nil, accepts.
+func (g *rig) consume(from Consumer, o *ConsumeOptions, handle func(context.Context, View) error) <-chan error {
+	return inBackground(func() error {
+		return g.Consume(g.within(time.Hour), from, o, func(ctx context.Context, v View) (err error) {
+			if handle != nil {
+				err = handle(ctx, v)
+			}
+			if err == nil {
+				fmt.Fprint(&g.handled, textIn(v))
+			}
+			return err
+		})
+	})
+}
+
+// stored returns the waiting messages of a queue, as go-amqp decodes them.
+func (g *rig) stored(address string) (messages []*amqp.Message) {
+	synctest.Wait()
+	for _, encoded := range g.broker.Messages(address) {
+		m := new(amqp.Message)
+		require.NoError(g.t, m.UnmarshalBinary(encoded))
+		messages = append(messages, m)
+	}
+	return messages
+}
+
+// frames counts the Client's frames of a performative that contain part.
+func (g *rig) frames(name, part string) (n int) {
+	synctest.Wait()
+	for _, f := range g.broker.Frames() {
+		if f.Name == name && bytes.Contains(f.Body, []byte(part)) {
+			n++
+		}
+	}
+	return n
+}
+
+// inBackground starts f, and waits until everything is blocked.
+func inBackground(f func() error) <-chan error {
+	result := make(chan error, 1)
+	go func() { result <- f() }()
+	synctest.Wait()
+	return result
+}
+
+func toQueue(name string) Producer   { return Producer{Destination: Queue.Named(name)} }
+func fromQueue(name string) Consumer { return Consumer{Destination: Queue.Named(name)} }
+
+func newsSubscriber() Consumer {
+	return Consumer{Destination: Topic.Named("news"), Subscription: "all", Durable: true}
+}
+
+func textIn(v View) string {
+	text, _ := v.Text()
+	return text.Or("?")
+}
+
+func viewAsReceived(m *amqp.Message) View {
+	raw := new(RawMessage)
+	return Consumer{Peer: Artemis()}.ViewRaw(must(raw, raw.Parse(must(m.MarshalBinary()))), time.Now())
+}
+
+// requireFate checks that err matches fate, ErrNotSent or ErrOutcomeUnknown, and not the other.
+func requireFate(t *testing.T, err, fate error) {
+	t.Helper()
+	require.ErrorIs(t, err, fate)
+	require.False(t, errors.Is(err, ErrNotSent) && errors.Is(err, ErrOutcomeUnknown), "%v matches both", err)
+}
+
+// A journal collects the writes of several goroutines.
+type journal struct {
+	mu      sync.Mutex
+	entries []string
+}
+
+func (j *journal) Write(b []byte) (int, error) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.entries = append(j.entries, string(b))
+	return len(b), nil
+}
+
+// String waits until everything is blocked, and joins the entries with spaces.
+func (j *journal) String() string {
+	synctest.Wait()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return strings.Join(j.entries, " ")
+}

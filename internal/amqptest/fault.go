@@ -1,0 +1,52 @@
+package amqptest
+
+import "github.com/amqpjms/amqpjms/internal/wire"
+
+// Cut drops every connection without a close.
+func (b *Broker) Cut() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, c := range b.live {
+		c.socket.Close()
+	}
+}
+
+// Detach detaches the links of an address without closing them. A client that answers with a closing
+// detach deletes its durable subscription.
+func (b *Broker) Detach(address string) {
+	b.eachLink(address, func(l *link) {
+		l.detached, l.credit = true, 0
+		l.conn.write(l.channel, composite(0x16, wire.AppendUint(nil, l.Handle)))
+	})
+}
+
+// Abort starts and aborts a delivery to each receiver of an address that has credit.
+func (b *Broker) Abort(address string, start []byte) {
+	b.eachLink(address, func(l *link) {
+		if l.Receiver && l.credit > 0 {
+			l.send(start, true)
+		}
+	})
+}
+
+// Unblock grants credit to the senders of an address; see Answer.Blocked.
+func (b *Broker) Unblock(address string) {
+	b.eachLink(address, func(l *link) {
+		if !l.Receiver {
+			l.credit = window
+			l.conn.flow(l, false)
+		}
+	})
+}
+
+func (b *Broker) eachLink(address string, do func(*link)) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, c := range b.live {
+		for _, l := range c.links {
+			if l.Address == address {
+				do(l)
+			}
+		}
+	}
+}

@@ -1,0 +1,86 @@
+package amqpjms
+
+import (
+	"context"
+	"encoding/hex"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/stretchr/testify/require"
+)
+
+func TestClientDeadLetterAndBack(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		m := NewText(privateBody)
+		m.GroupID, m.Properties = Some("a"), []Entry{{"n", 7}, {"_AMQ_DUPL_ID", "once"}}
+		must(g.Send(t.Context(), Producer{Destination: Queue.Named("q"), TimeToLive: 3 * time.Hour, DeliveryDelay: 2 * time.Hour}, m))
+		want := g.stored("q")[0].Properties
+		require.NoError(t, <-g.consume(fromQueue("q"), &ConsumeOptions{Attempts: 1, DeadLetter: Queue.Named("dead")}, failFor(privateBody, io.EOF)))
+
+		dead := g.stored("dead")[0]
+		*want.To, want.AbsoluteExpiryTime = "dead", nil
+		require.Equal(t, want, dead.Properties)
+		require.Equal(t, &amqp.MessageHeader{Durable: true, Priority: 4}, dead.Header)
+		require.NotContains(t, dead.Annotations, "x-opt-delivery-time")
+		require.Equal(t, map[string]any{"n": int64(7), "DeadLetterReason": "EOF", "DeadLetterSource": "q"}, dead.ApplicationProperties)
+
+		*want.To = "q"
+		for i, v := range []View{viewAsReceived(dead), Consumer{Peer: Artemis()}.View(dead, time.Now())} {
+			require.NoError(t, g.Forward(t.Context(), Queue.Named("q"), v))
+			require.Equal(t, want, g.stored("q")[i].Properties)
+			require.Equal(t, privateBody, g.stored("q")[i].Value)
+		}
+		requireFate(t, g.Forward(t.Context(), Queue.Named("q"), View{}), ErrNotSent)
+	})
+}
+
+func TestClientDeadLettersUnparsableBytes(t *testing.T) {
+	withRigs(t, map[string]string{
+		"not AMQP":             privateBody,
+		"truncated header":     "\x00\x53\x70\xc0\x09",
+		"malformed properties": "\x00\x53\x73\xc0\x02\x01\x3f\x00\x53\x77\x40",
+	}, func(t *testing.T, g *rig, encoded string) {
+		g.dial()
+		g.broker.Publish("q", []byte(encoded))
+		g.publish("q", "next")
+		require.NoError(t, <-g.consume(fromQueue("q"), &ConsumeOptions{DeadLetter: Queue.Named("dead")}, nil))
+		require.Equal(t, "next", g.handled.String())
+		require.Equal(t, encoded, string(g.stored("dead")[0].GetData()))
+		require.Contains(t, g.stored("dead")[0].ApplicationProperties["DeadLetterReason"], "at byte")
+		require.Empty(t, g.stored("q"))
+	})
+}
+
+// The Views are forwarded after their handlers have returned.
+func TestClientCarriesWhatGoAMQPCannotDecode(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		bodies := []string{
+			"005377c10902a101637300000041",                   // char
+			"005377c10902a101637422500001",                   // decimal
+			"005377e00601c003015401",                         // array of lists
+			"005377c10d0200a30178c003015401a10176",           // described list as key
+			"005377c10702a00101a10176",                       // binary as key
+			"00537700537045",                                 // header as value
+			"00a311616d71703a616d71702d76616c75653a2aa10178", // symbolic descriptor
+		}
+		g.dial()
+		var kept []View
+		ended := g.consume(newsSubscriber(), nil, func(_ context.Context, v View) error {
+			kept = append(kept, v)
+			return nil
+		})
+		for _, body := range bodies {
+			g.broker.Publish("news", must(hex.DecodeString(body)))
+		}
+		require.NoError(t, <-ended)
+		require.Len(t, kept, len(bodies))
+		for i, body := range bodies {
+			require.Equal(t, body, hex.EncodeToString(kept[i].Encoded()))
+			require.NoError(t, g.Forward(t.Context(), Queue.Named("out"), kept[i]))
+			require.Regexp(t, body+"$", hex.EncodeToString(g.broker.Messages("out")[i]))
+		}
+	})
+}
