@@ -10,6 +10,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/Azure/go-amqp"
@@ -62,6 +63,7 @@ type Client struct {
 	end             context.CancelCauseFunc
 	stopConsuming   func()
 	consumers       sync.WaitGroup // calls of Consume
+	consumerCount   atomic.Int64
 	maintainer      sync.WaitGroup
 
 	mu            sync.Mutex    // guards the fields below

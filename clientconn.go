@@ -29,6 +29,7 @@ type connection struct {
 	peer      Peer
 	probes    bool          // delays need a test of the scheduler
 	sessions  chan struct{} // has an element for each session; one too many ends the connection
+	receiving chan struct{} // likewise for receivers, which leave a session for sending
 
 	ctx       context.Context // ends when the connection is closed
 	cancel    func()
@@ -52,6 +53,7 @@ func newConnection(c *Client, endpoint int, conn *amqp.Conn, t *transport.Conn) 
 	k := &connection{client: c, endpoint: endpoint, amqp: conn, transport: t, peer: cmp.Or(c.options.Peer, peer), senders: map[Destination]*sender{}}
 	k.probes = cmp.Or(peer.Product, k.peer.Product) == productActiveMQ && !c.options.AssumeScheduler
 	k.sessions = make(chan struct{}, min(t.Peer().Sessions, int(cmp.Or(c.options.Conn.MaxSessions, math.MaxUint16))))
+	k.receiving = make(chan struct{}, max(cap(k.sessions)-1, 1))
 	k.ctx, k.cancel = context.WithCancel(context.Background())
 	return k
 }
@@ -120,20 +122,25 @@ func (k *connection) fits(l *Link) error {
 	return nil
 }
 
-// receive attaches a consumer. Unless it fails, the caller must call leave.
+// receive attaches a consumer once there is room. Unless it fails, the caller must call leave.
 func (k *connection) receive(ctx context.Context, from Consumer, l Link, options *amqp.ReceiverOptions) (_ *OpenConsumer, leave func(), _ error) {
 	if err := k.fits(&l); err != nil {
 		return nil, nil, err
 	}
-	if most := max(cap(k.sessions)-2, 1); k.countReceivers(+1) > most { // handlers need sessions to send
-		k.countReceivers(-1)
-		return nil, nil, invalid("consumer", from.Destination.String(), fmt.Sprintf("the connection has sessions for %d consumers: dial another Client", most))
+	select {
+	case k.receiving <- struct{}{}:
+		k.countReceivers(+1)
+	case <-ctx.Done():
+		return nil, nil, ctx.Err()
+	case <-k.amqp.Done():
+		return nil, nil, cmp.Or(k.amqp.Err(), errClientClosed)
 	}
 	o := &OpenConsumer{Destination: from.Destination, durable: from.Durable}
 	wanted, cancel := context.WithCancel(k.ctx)
 	attached, left := make(chan error, 2), make(chan struct{})
 	k.spawn(&k.tasks, func() {
 		defer close(left)
+		defer func() { <-k.receiving }()
 		defer k.countReceivers(-1)
 		attached <- k.withSession(wanted, func(session *amqp.Session) {
 			o.session = session
@@ -164,12 +171,11 @@ func (k *connection) receive(ctx context.Context, from Consumer, l Link, options
 	}
 }
 
-func (k *connection) countReceivers(more int) int {
+func (k *connection) countReceivers(more int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.receivers += more
 	k.trim()
-	return k.receivers
 }
 
 // A lazy is a value of a connection that is made when a call first needs it. Calls can give up waiting

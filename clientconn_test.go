@@ -49,6 +49,26 @@ func TestClientKeepsConsumersAtChannelMax(t *testing.T) {
 	})
 }
 
+func TestClientRequestsWaitForSession(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Sessions = 4
+		g.dial()
+		g.consume(fromQueue("q"), nil, func(ctx context.Context, v View) error {
+			time.Sleep(time.Second)
+			return g.echo(ctx, v)
+		})
+		var results []<-chan error
+		for i := range 5 {
+			m := NewText("1")
+			m.ReplyTo = Queue.Named(strconv.Itoa(i))
+			results = append(results, g.request(m))
+		}
+		for _, result := range results {
+			require.NoError(t, <-result)
+		}
+	})
+}
+
 func TestClientCachesLinksUpToBound(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.dial()

@@ -73,6 +73,10 @@ func (c *Client) Consume(ctx context.Context, from Consumer, o *ConsumeOptions, 
 		return cmp.Or(context.Cause(c.life), errClientClosed)
 	}
 	defer c.consumers.Done()
+	defer c.consumerCount.Add(-1)
+	if most := max(cap(c.last().receiving)-1, 1); c.consumerCount.Add(1) > int64(most) { // one is for replies
+		return invalid("consumer", from.Destination.String(), fmt.Sprintf("the connection has sessions for %d consumers: dial another Client", most))
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.consuming, cancel)()
