@@ -3,6 +3,9 @@
 // It is for programs that use go-amqp, for client libraries with a message type of their own, and for
 // brokers and gateways that hold encoded bytes.
 //
+// A service starts with [Dial]. Its [Client] sends, requests, replies and consumes at least once, and
+// reconnects by itself; see docs/services.md. The rest of the package works without it.
+//
 // To read a message, call [Consumer.View], or [Consumer.ViewRaw] for an encoded one: a [View] returns
 // the header fields, properties and body as JMS reads them. [View.Reply] starts a reply.
 //
@@ -61,7 +64,8 @@
 //
 // Malformed bytes are a [*WireError], and a value that JMS or AMQP does not allow is a
 // [*ValueError]; calls into go-amqp return its errors too. On error the result is the zero value,
-// an append returns dst as it was, and nothing has changed.
+// an append returns dst as it was, and nothing has changed. Reasons that a program can act on, such as
+// [ErrNotSent], [ErrOutcomeUnknown] and [ErrUnsupported], match with [errors.Is].
 //
 // # Memory and concurrency
 //

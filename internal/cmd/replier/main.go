@@ -3,75 +3,36 @@ package main
 
 import (
 	"context"
+	"errors"
 	"log"
-	"time"
+	"os"
+	"os/signal"
+	"syscall"
 
-	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 )
 
 func main() {
-	ctx := context.Background()
-	conn, err := amqp.Dial(ctx, "amqp://127.0.0.1:5672", &amqp.ConnOptions{SASLType: amqp.SASLTypeAnonymous()})
-	if err != nil {
+	if err := serve("amqp://127.0.0.1:5672"); err != nil {
 		log.Fatal(err)
 	}
-	log.Fatal(serve(ctx, conn))
 }
 
-// serve answers the requests on the queue "prices" until the connection ends.
-func serve(ctx context.Context, conn *amqp.Conn) error {
-	peer, _ := amqpjms.DetectPeer(conn.Properties())
-	queue := amqpjms.Destination{Kind: amqpjms.Queue, Name: "prices"}
-	consumer := amqpjms.Consumer{Peer: peer, Destination: queue}
-	requests, err := consumer.Open(ctx, conn, 1, 10) // one link, up to 10 messages ahead
+// serve answers the requests on the queue "prices" until the process gets a signal.
+func serve(url string) error {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	client, err := amqpjms.Dial(ctx, url, nil) // reconnects by itself
 	if err != nil {
 		return err
 	}
-	session, err := conn.NewSession(ctx, nil)
-	if err != nil {
-		return err
-	}
-	replies, err := session.NewSender(ctx, "", nil) // no address: each reply has its own
-	if err != nil {
-		return err
-	}
-	for {
-		m, err := requests.Receiver.Receive(ctx, nil)
+	prices := amqpjms.Consumer{Destination: amqpjms.Queue.Named("prices")}
+	err = client.Consume(ctx, prices, nil, func(ctx context.Context, request amqpjms.View) error {
+		text, err := request.Text()
 		if err != nil {
-			return err
+			return amqpjms.Permanent(err) // rejects the request; a plain error would retry it
 		}
-		reply, err := answer(consumer.View(m, time.Now()), peer)
-		if err == nil {
-			err = amqpjms.Send(ctx, replies, reply)
-		}
-		switch err.(type) {
-		case *amqp.LinkError, *amqp.SessionError, *amqp.ConnError:
-			return err
-		}
-		if err != nil { // of this request alone: it has no reply-to, or the requester has left
-			log.Print(err)
-		}
-		if err := requests.Receiver.AcceptMessage(ctx, m); err != nil {
-			return err
-		}
-	}
-}
-
-// answer returns the reply to a request, ready to be sent.
-func answer(request amqpjms.View, peer amqpjms.Peer) (*amqp.Message, error) {
-	text, err := request.Text() // in any section and charset
-	if err != nil {
-		return nil, err
-	}
-	reply, to, err := request.Reply(amqpjms.CorrelationIDFirst)
-	if err != nil {
-		return nil, err
-	}
-	if err := (amqpjms.Editor{Peer: peer}).SetText(reply, text.Or("")+" costs 42 EUR"); err != nil {
-		return nil, err
-	}
-	producer := amqpjms.Producer{Peer: peer, Destination: to, Mode: amqpjms.NonPersistent, TimeToLive: time.Minute}
-	_, err = producer.Prepare(reply, time.Now()) // id, timestamp, expiration, explicit durable
-	return reply, err
+		return client.Reply(ctx, request, amqpjms.NewText(text.Or("")+" costs 42 EUR"))
+	})
+	return errors.Join(err, client.Close(context.Background()))
 }
