@@ -1,0 +1,243 @@
+//go:build interop
+
+package interop
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"sync"
+	"testing"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/assert"
+)
+
+// A serial is the number of a message in a book. It also decides how the message's handler behaves.
+type serial int
+
+const ledgerAttempts = 3
+
+func (n serial) failsOnce() bool        { return n%37 == 1 }
+func (n serial) panicsOnce() bool       { return n%101 == 2 }
+func (n serial) failsPermanently() bool { return n%103 == 3 }
+func (n serial) failsAlways() bool      { return n%107 == 4 }
+
+// text returns the body of the message, which can be found in the bytes of a connection.
+func (n serial) text() string { return fmt.Sprintf("<serial %07d>", n) }
+
+var serialText = regexp.MustCompile(`<serial (\d{7})>`)
+
+// scanSerials returns a function that takes a stream in pieces, and calls found for each message.
+func scanSerials(found func(serial)) func([]byte) {
+	var rest []byte
+	incomplete := len(serial(0).text()) - 1
+	return func(b []byte) {
+		rest = append(rest, b...)
+		for _, match := range serialText.FindAllSubmatch(rest, -1) {
+			n, _ := strconv.Atoi(string(match[1]))
+			found(serial(n))
+		}
+		rest = append(rest[:0], rest[max(0, len(rest)-incomplete):]...)
+	}
+}
+
+func serialOf(v amqpjms.View) (n serial, err error) {
+	text, err := v.Text()
+	if err == nil {
+		_, err = fmt.Sscanf(text.Or(""), "<serial %d>", &n)
+	}
+	return n, err
+}
+
+// A book records what becomes of each message, and which guarantees were broken.
+type book struct {
+	mu       sync.Mutex // guards the book and its inboxes
+	entries  []bookEntry
+	groups   map[int][]serial // those that were confirmed, in order
+	groupOf  func(serial) int
+	newest   serial              // the highest that was handled
+	progress int                 // grows whenever a message first reaches a stage
+	broken   map[string][]serial // by what went wrong
+}
+
+type bookEntry struct {
+	confirmed, unknown, notSent bool // the result of Send
+
+	transfers int    // seen on the way to the broker
+	arrivedIn *inbox // the last one
+	early     bool   // the broker delivered it ahead of an unfinished message of its group
+	calls     int    // of a handler
+	handled   int    // calls that returned nil
+	givenUp   bool
+	dead      int // copies in the dead-letter queue
+}
+
+func (e bookEntry) finished() bool { return e.handled > 0 || e.givenUp }
+func (e bookEntry) missing() bool  { return e.confirmed && e.handled == 0 && e.dead == 0 }
+
+// An inbox holds the unfinished deliveries of one link by group, in their order on the wire. That is
+// the broker's order: a handler that departs from it is the Client's fault.
+type inbox struct {
+	waiting  map[int][]serial
+	attempts map[serial]int
+}
+
+func newInbox() *inbox { return &inbox{waiting: map[int][]serial{}, attempts: map[serial]int{}} }
+
+func newBook(messages int, groupOf func(serial) int) *book {
+	return &book{entries: make([]bookEntry, messages), groups: map[int][]serial{}, groupOf: groupOf, broken: map[string][]serial{}}
+}
+
+// with calls f with the lock, which all other methods need.
+func (b *book) with(f func()) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	f()
+}
+
+func (b *book) forbid(happened bool, what string, n serial) {
+	if happened {
+		b.broken[what] = append(b.broken[what], n)
+	}
+}
+
+// sent records the result of Send.
+func (b *book) sent(n serial, err error) {
+	b.progress++
+	e := &b.entries[n]
+	e.confirmed, e.unknown, e.notSent = err == nil, errors.Is(err, amqpjms.ErrOutcomeUnknown), errors.Is(err, amqpjms.ErrNotSent)
+	b.forbid(err != nil && e.unknown == e.notSent, "Send's error matches both or neither of ErrNotSent and ErrOutcomeUnknown", n)
+	if group := b.groupOf(n); e.confirmed {
+		b.groups[group] = append(b.groups[group], n)
+	}
+}
+
+// arrived records a delivery before the Client can read it.
+func (b *book) arrived(in *inbox, n serial) {
+	group := b.groupOf(n)
+	in.waiting[group] = append(in.waiting[group], n)
+	b.entries[n].arrivedIn = in
+	for _, earlier := range b.groups[group] {
+		if e := b.entries[earlier]; earlier < n && !e.finished() && e.arrivedIn != in {
+			b.entries[n].early = true
+		}
+	}
+}
+
+var errLedgerPanic = errors.New("the handler panics")
+
+// called records a call of a handler, and returns its result.
+func (b *book) called(in *inbox, n serial) (err error) {
+	e, group := &b.entries[n], b.groupOf(n)
+	waiting := in.waiting[group]
+	inTurn := len(waiting) > 0 && waiting[0] == n
+	b.forbid(!inTurn, "the Client left the order in which a group arrived", n)
+	in.attempts[n]++
+	if e.calls++; e.calls == 1 {
+		b.progress++
+	}
+	failure := errors.New("the handler fails")
+	switch {
+	case n.panicsOnce() && e.calls == 1:
+		return errLedgerPanic
+	case n.failsOnce() && e.calls == 1, n.failsAlways() && in.attempts[n] < ledgerAttempts:
+		return failure
+	case n.failsAlways():
+		e.givenUp, err = true, failure
+	case n.failsPermanently():
+		e.givenUp, err = true, amqpjms.Permanent(failure)
+	default:
+		e.handled++
+		b.newest = max(b.newest, n)
+	}
+	if delete(in.attempts, n); inTurn {
+		in.waiting[group] = waiting[1:]
+	}
+	return err
+}
+
+// died records a message of the dead-letter queue.
+func (b *book) died(n serial) {
+	if b.entries[n].dead++; b.entries[n].dead == 1 {
+		b.progress++
+	}
+}
+
+func (b *book) count(match func(bookEntry) bool) (n int) {
+	for _, e := range b.entries {
+		if match(e) {
+			n++
+		}
+	}
+	return n
+}
+
+// audit fails the test for each broken guarantee, and logs the totals.
+func (b *book) audit(t *testing.T) {
+	for i, e := range b.entries {
+		n := serial(i)
+		b.forbid(e.missing() && e.arrivedIn == nil, "confirmed, but never delivered", n)
+		b.forbid(e.missing() && e.arrivedIn != nil, "delivered, but neither handled nor in the dead-letter queue", n)
+		b.forbid(e.notSent && e.arrivedIn != nil, "reported as not sent, but delivered", n)
+		b.forbid(e.confirmed && e.transfers == 0, "confirmed, but never transferred", n)
+		b.forbid(e.transfers > 1, "transferred more than once", n)
+		b.forbid(e.dead > 0 && !e.givenUp, "in the dead-letter queue with attempts left", n)
+	}
+	for what, serials := range b.broken {
+		t.Errorf("%s: %d in all, beginning with %v", what, len(serials), serials[:min(10, len(serials))])
+	}
+	totals := fmt.Sprintf("%d messages in %d groups", len(b.entries), len(b.groups))
+	for _, total := range []struct {
+		name   string
+		needed bool // or else the run has not tested it
+		match  func(bookEntry) bool
+	}{
+		{"confirmed", true, func(e bookEntry) bool { return e.confirmed }},
+		{"not sent", true, func(e bookEntry) bool { return e.notSent }},
+		{"unknown", true, func(e bookEntry) bool { return e.unknown }},
+		{"unknown but delivered", false, func(e bookEntry) bool { return e.unknown && e.arrivedIn != nil }},
+		{"handled", true, func(e bookEntry) bool { return e.handled > 0 }},
+		{"handled again", false, func(e bookEntry) bool { return e.handled > 1 }},
+		{"dead letters", true, func(e bookEntry) bool { return e.dead > 0 }},
+		{"reordered by the broker", false, func(e bookEntry) bool { return e.early }},
+		{"lost", false, bookEntry.missing},
+	} {
+		n := b.count(total.match)
+		totals += fmt.Sprintf(", %d %s", n, total.name)
+		assert.False(t, total.needed && n == 0, "no message counts as %q", total.name)
+	}
+	t.Log(totals)
+}
+
+func TestBookTellsWhoReordered(t *testing.T) {
+	for _, tt := range []struct {
+		name             string
+		arrived, handled []serial
+		broker, client   bool
+	}{
+		{"in order", []serial{5, 6}, []serial{5, 6}, false, false},
+		{"by the broker", []serial{6, 5}, []serial{6, 5}, true, false},
+		{"by the Client", []serial{5, 6}, []serial{6, 5}, false, true},
+		{"by both", []serial{6, 5, 7}, []serial{6, 7, 5}, true, true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			b, in := newBook(8, func(serial) int { return 0 }), newInbox()
+			for n := serial(5); n < 8; n++ {
+				b.sent(n, nil)
+			}
+			scan := scanSerials(func(n serial) { b.arrived(in, n) })
+			for _, n := range tt.arrived {
+				for _, c := range []byte(n.text()) {
+					scan([]byte{c})
+				}
+			}
+			for _, n := range tt.handled {
+				assert.NoError(t, b.called(in, n))
+			}
+			assert.Equal(t, tt.broker, b.entries[6].early, "by the broker")
+			assert.Equal(t, tt.client, len(b.broken) > 0, "by the Client")
+		})
+	}
+}
