@@ -15,6 +15,8 @@
 #
 # interop           runs live tests with ActiveMQ Classic, Broker-J, Artemis, RabbitMQ 4.2 and a JMS application
 # interop-rabbitmq  runs them with RabbitMQ 4.0 and 4.3
+# interop-ledger    sends 100,000 messages in 1,000 groups through Clients under faults, on each
+#                   broker of make interop
 # interop-workers   sends 100,000 messages in 1,000 groups through Workers on each broker except
 #                   RabbitMQ 4.0 and 4.2; some 10 minutes. MESSAGES=10000 sends fewer
 #
@@ -29,7 +31,7 @@ COUNTS ?= 6
 # -race needs a supported platform, cgo and a C compiler.
 race = $(shell $(GO) list -race unsafe >/dev/null 2>&1 && set -- $$($(GO) env CC) && command -v "$$1" >/dev/null && echo -race)
 
-.PHONY: demo test race test-long staticcheck compatible format vet build unit fuzz lint bench bench-peers bench-peers-once jvm broker ask interop-java interop interop-rabbitmq interop-workers
+.PHONY: demo test race test-long staticcheck compatible format vet build unit fuzz lint bench bench-peers bench-peers-once jvm broker ask interop-java interop interop-rabbitmq interop-ledger interop-workers
 
 demo:
 	@$(GO) run ./internal/cmd/jmswire demo
@@ -124,6 +126,9 @@ interop:
 
 interop-rabbitmq:
 	$(GO) test -tags interop -count=1 -v -timeout 25m -run '^TestRabbitMQ$$' ./internal/interop
+
+interop-ledger:
+	AMQPJMS_LONG=1 $(GO) test -tags interop -count=1 -v -parallel 1 -timeout 60m -run '^TestLedger$$' ./internal/interop
 
 interop-workers:
 	$(GO) test -tags interop -count=1 -v -timeout 40m -run '^TestWorkers$$' ./internal/interop

@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/rand"
 	"testing"
-	"time"
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
@@ -74,26 +73,6 @@ func (c *client) withDeadLetters(t testing.TB, name, queueType string) (q, dead 
 		name = "limited." + name
 	}
 	return c.queue(t, name), existing("DLQ")
-}
-
-// A message sent with a Producer's defaults survives a crash of the broker.
-func TestRestart(t *testing.T) {
-	for _, b := range installed() {
-		t.Run(b.name, func(t *testing.T) {
-			t.Parallel()
-			s := b.own(t)
-			c := b.dial(t, s.hostPort)
-			q, _ := c.withDeadLetters(t, "restart", "quorum")
-			if b.product == rabbit {
-				time.Sleep(quorumQueueSaved)
-			}
-			c.send(t, c.producer(q), text("kept"))
-			s.restart(t)
-			got, err := b.dial(t, s.hostPort).receive(t, q).view.Text()
-			require.NoError(t, err)
-			require.Equal(t, "kept", got.Or(""))
-		})
-	}
 }
 
 // on runs a test on the shared server of each broker, in parallel. Its site has no JMS application.

@@ -180,7 +180,7 @@ func (b *book) audit(t *testing.T) {
 		n := serial(i)
 		b.forbid(e.missing() && e.arrivedIn == nil, "confirmed, but never delivered", n)
 		b.forbid(e.missing() && e.arrivedIn != nil, "delivered, but neither handled nor in the dead-letter queue", n)
-		b.forbid(e.notSent && e.arrivedIn != nil, "reported as not sent, but delivered", n)
+		b.forbid(e.notSent && e.transfers > 0, "reported as not sent, but transferred", n)
 		b.forbid(e.confirmed && e.transfers == 0, "confirmed, but never transferred", n)
 		b.forbid(e.transfers > 1, "transferred more than once", n)
 		b.forbid(e.dead > 0 && !e.givenUp, "in the dead-letter queue with attempts left", n)
