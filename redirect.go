@@ -91,11 +91,26 @@ func (m *RawMessage) appendRedirected(dst []byte, c Change, peer Peer, to Destin
 	if peer.checksUserID() {
 		fields[FieldUserID] = nil
 	}
+	if peer.Product == productRabbitMQ { // accepts a null, and then ends the connection of every consumer
+		c.Annotations = append(c.Annotations, m.nullAnnotations()...)
+	}
 	c.Annotations = append(c.Annotations, Entry{AnnotationDestination, to.Kind.Annotation()}, Entry{Name: annotationToType})
 	c.Annotations, c.ApplicationProperties = m.appendOutdated(c.Annotations, c.ApplicationProperties, h)
 	redirected := *m
 	redirected.Properties = propertiesSection(fields[:])
 	return c.AppendTo(dst, &redirected)
+}
+
+// nullAnnotations returns the entries of a Change that remove the message annotations that are null.
+func (m *RawMessage) nullAnnotations() (entries []Entry) {
+	r := wire.NewReader(m.MessageAnnotations)
+	r.Descriptor()
+	for _, n := r.Map(); n > 0 && r.Err() == nil; n-- {
+		if name, ok := RawValue(r.Value()).text(wire.Symbol); RawValue(r.Value()).isNull() && ok {
+			entries = append(entries, Entry{Name: string(name)})
+		}
+	}
+	return entries
 }
 
 // checksUserID reports whether the peer may refuse a message with the user-id of another connection.
