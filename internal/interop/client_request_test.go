@@ -1,0 +1,129 @@
+//go:build interop
+
+package interop
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+	"sync"
+	"testing"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// respond answers the requests of a queue as the JMS application does.
+func (s service) respond(t *testing.T, q node) *mailbox {
+	return s.start(t, q.consumer(), amqpjms.ConsumeOptions{Handlers: 8}, func(ctx context.Context, v amqpjms.View) error {
+		return s.Reply(ctx, v, amqpjms.NewText("re: "+textIn(v)))
+	}).attached(t, 1)
+}
+
+// request makes n concurrent requests, and checks their replies.
+func (s service) request(t *testing.T, q node, replyTo amqpjms.Destination, n int) {
+	var calls sync.WaitGroup
+	errs := make([]error, n)
+	for i := range n {
+		calls.Go(func() {
+			m := amqpjms.NewText(strconv.Itoa(i))
+			m.ReplyTo = replyTo
+			var v amqpjms.View
+			if v, errs[i] = s.Request(patiently(t), q.producer(), m); errs[i] == nil {
+				assert.Equal(t, "re: "+strconv.Itoa(i), textIn(v))
+			}
+		})
+	}
+	calls.Wait()
+	require.NoError(t, cmp.Or(errs...))
+}
+
+func TestClientRequests(t *testing.T) {
+	onQueues(t, func(t *testing.T, s *site, q node) {
+		s.service(t).respond(t, q)
+		c, replies := s.service(t), s.node(t, "replies")
+		c.request(t, q, amqpjms.Destination{}, 100)
+		if !s.broker.peer.Selects {
+			_, err := c.Request(patiently(t), q.producer(), &amqpjms.Message{ReplyTo: replies.destination})
+			require.ErrorIs(t, err, amqpjms.ErrNotSent)
+			return
+		}
+		c.request(t, q, replies.destination, 20)
+		c.sendTexts(t, replies, "no reply is left")
+		c.mailbox(t, replies.consumer()).expect(t, "no reply is left")
+	})
+}
+
+func TestClientWithJava(t *testing.T) {
+	qpid := func(s *site) string { return s.url() }
+	a := startApp(t, qpid(activeMQ().site(t)))
+	for _, tt := range []struct {
+		name   string
+		broker broker
+		url    func(*site) string
+	}{
+		{"Qpid JMS", installedActiveMQ(), qpid},
+		{"Qpid JMS", installedBrokerJ(), qpid},
+		{"Qpid JMS", installedArtemis(), qpid},
+		{"Qpid JMS", installedRabbitMQ(), qpid},
+		{"core", artemis(), func(s *site) string { return "core://" + s.hostPort }},
+		{"OpenWire", activeMQ(), func(s *site) string { return "openwire://" + s.broker.shared(t).openWire }},
+	} {
+		run := func(name string, test func(t *testing.T, s *site, c service, q node)) {
+			t.Run(tt.name+"/"+tt.broker.name+"/"+name, func(t *testing.T) {
+				s := tt.broker.site(t)
+				a.connect(t, tt.url(s))
+				test(t, s, s.service(t), s.node(t, "queue"))
+			})
+		}
+		run("Go requests", func(t *testing.T, s *site, c service, q node) {
+			a.serve(t, q.jms)
+			c.request(t, q, amqpjms.Destination{}, 100)
+			if s.broker.peer.Selects {
+				c.request(t, q, s.node(t, "replies").destination, 5)
+			}
+		})
+		run("Java requests", func(t *testing.T, s *site, c service, q node) {
+			c.respond(t, q)
+			var want []string
+			for i := range 100 {
+				want = append(want, "re: "+strconv.Itoa(i))
+			}
+			for _, correlated := range []bool{true, false} {
+				got := a.must(t, command{Op: "request", Destination: &q.jms, Count: len(want), PassCorrelationID: correlated})
+				assert.Equal(t, want, got.Replies)
+			}
+		})
+		run("char", func(t *testing.T, s *site, c service, q node) {
+			body, back := composite("map", [][2]value{{jms("c"), {T: "char", V: []byte("65")}}}), s.node(t, "back")
+			a.send(t, q.jms, message{Kind: "map", Body: &body})
+			v := c.mailbox(t, q.consumer()).next(t)
+			if tt.name != "OpenWire" { // whose map arrives as an ObjectMessage
+				assert.Equal(t, amqpjms.Some("A"), must(amqpjms.ValueOf("c", must(v.Map())["c"]).Text()))
+			}
+			require.NoError(t, c.Forward(patiently(t), back.destination, v))
+			assert.Equal(t, body.String(), a.receive(t, back.jms).Body.String())
+		})
+	}
+}
+
+func TestClientRepliesToRequesterThatLeft(t *testing.T) {
+	for _, mode := range []amqpjms.DeliveryMode{amqpjms.Persistent, amqpjms.NonPersistent} {
+		t.Run(mode.String(), func(t *testing.T) {
+			on(t, func(t *testing.T, s *site) {
+				requester, cached, fresh, q := s.service(t), s.service(t), s.service(t), s.node(t, "queue")
+				in := cached.respond(t, q)
+				_, err := requester.Request(limitedTo(t, patience), amqpjms.Producer{Destination: q.destination, Mode: mode}, amqpjms.NewText(""))
+				require.NoError(t, err)
+				request := in.next(t)
+				requester.close(t)
+				for name, c := range map[string]service{"cached link": cached, "new link": fresh} {
+					for range 3 {
+						assert.NoError(t, c.Reply(limitedTo(t, patience), request, amqpjms.NewText("late")), name)
+					}
+				}
+			}, installed()...)
+		})
+	}
+}
