@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// Overhead is the number of bytes by which the envelope makes a received frame longer. Conn
+	// Overhead bounds the bytes by which the envelope makes a received frame longer. Conn
 	// announces a max-frame-size that is lower by as much than that of go-amqp.
-	Overhead = 8
+	Overhead = 16
 
 	// MinFrame is the smallest max-frame-size [amqp 2.7.1].
 	MinFrame = 512

@@ -95,7 +95,7 @@ func (c *Conn) readFrame() error {
 		}
 		f := &r.frame
 		f.parse(b)
-		var space [2 * Overhead]byte
+		var space [Overhead]byte
 		prefix := c.incoming(f, space[:0])
 		if f.err != nil {
 			return fmt.Errorf("malformed frame at byte %d: %w", r.offset, f.err)
