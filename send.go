@@ -2,6 +2,7 @@ package amqpjms
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -16,34 +17,45 @@ import (
 // After an *amqp.LinkError, SessionError or ConnError the message may have arrived.
 //
 // The end of ctx harms no other call, and m can be reused when Send returns; for that, Send copies m
-// if ctx can end. The error then matches ctx.Err(), and also [ErrOutcomeUnknown] if go-amqp already
-// had the message, which may then arrive much later.
+// if ctx can end. The error then matches ctx.Err(), and either [ErrNotSent] or [ErrOutcomeUnknown].
+// If the link had not taken the message yet, it also wraps go-amqp's error for missing credit.
 func Send(ctx context.Context, s *amqp.Sender, m *amqp.Message) error {
+	switch {
+	case s == nil || m == nil:
+		return ErrNotSent.mark(invalid("sender or message", "nil", "want both"))
+	case ctx.Err() != nil:
+		return fmt.Errorf("%w: %w", ErrNotSent, ctx.Err())
+	}
+	gate := senderGates.hold(s)
+	if err := gate.enter(ctx); err != nil {
+		senderGates.release(s)
+		return withoutCredit(s, fmt.Errorf("%w: %w", ErrNotSent, err))
+	}
+	if ctx.Done() != nil {
+		m = goamqp.Clone(m)
+	}
 	var preSettled bool
-	transfer := func() (amqp.SendReceipt, error) {
+	receipt, err := gate.pass(ctx, func() (amqp.SendReceipt, error) {
+		defer senderGates.release(s)
 		receipt, err := s.SendWithReceipt(context.Background(), m, nil)
 		// go-amqp shows the settle mode only by this error.
 		if preSettled = err != nil && strings.HasPrefix(err.Error(), "SendWithReceipt cannot be called"); preSettled {
 			err = s.Send(context.Background(), m, nil)
 		}
 		return receipt, err
-	}
-	gate := senderGates.hold(s)
-	if err := gate.enter(ctx); err != nil {
-		senderGates.release(s)
-		return err
-	}
-	if ctx.Done() != nil {
-		m = goamqp.Clone(m)
-	}
-	receipt, err := gate.pass(ctx, func() (amqp.SendReceipt, error) {
-		defer senderGates.release(s)
-		return transfer()
 	})
-	if err != nil || preSettled {
+	switch {
+	case errors.Is(err, ErrOutcomeUnknown):
+		return withoutCredit(s, err)
+	case err != nil || preSettled:
 		return err
 	}
 	return awaitOutcome(ctx, &receipt)
+}
+
+// withoutCredit adds the error that go-amqp returns if a context ends before the link takes a message.
+func withoutCredit(s *amqp.Sender, err error) error {
+	return fmt.Errorf("%w: %w", err, &amqp.Error{Condition: amqp.ErrCondTransferLimitExceeded, Description: "credit limit exceeded for sending link " + s.LinkName()})
 }
 
 // A sendGate lets one transfer at a time into a sender of go-amqp. A transfer must not be cancelled
@@ -76,9 +88,14 @@ func (g sendGate) pass(ctx context.Context, transfer func() (amqp.SendReceipt, e
 	var err error
 	done := make(chan struct{})
 	go func() {
+		defer func() {
+			if p := recover(); p != nil { // go-amqp's encoder does on a nil pointer, and no caller could recover
+				err = fmt.Errorf("%w: go-amqp: panic: %v", ErrNotSent, p)
+			}
+			close(done)
+			<-g
+		}()
 		receipt, err = transfer()
-		close(done)
-		<-g
 	}()
 	select {
 	case <-done:

@@ -64,6 +64,8 @@ func TestBlockedLinkHoldsOneMessage(t *testing.T) {
 			cancel()
 			require.ErrorIs(t, err, context.DeadlineExceeded)
 			require.Equal(t, i == 0, errors.Is(err, ErrOutcomeUnknown), "send %d: %v", i, err)
+			require.Equal(t, i > 0, errors.Is(err, ErrNotSent), "send %d: %v", i, err)
+			require.True(t, isCondition(err, amqp.ErrCondTransferLimitExceeded))
 		}
 		require.NoError(t, s.Close(t.Context()))
 		synctest.Wait()
@@ -116,4 +118,11 @@ func TestSendCopiesEveryPart(t *testing.T) {
 	m.Annotations["a"].([]int32)[0]++
 	m.Value.([]any)[0].(map[string]any)["k"].([]byte)[0]++
 	require.Equal(t, build(), own)
+}
+
+func TestSendSurvivesNil(t *testing.T) {
+	s := senderOf(t, new(amqptest.Broker), false)
+	require.ErrorIs(t, Send(t.Context(), s, nil), ErrNotSent)
+	require.ErrorIs(t, Send(t.Context(), s, &amqp.Message{Value: (*string)(nil)}), ErrNotSent)
+	require.NoError(t, Send(t.Context(), s, &amqp.Message{Value: "a"}))
 }
