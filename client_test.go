@@ -3,8 +3,11 @@ package amqpjms
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -190,5 +193,46 @@ func TestClientCloseInEveryState(t *testing.T) {
 			require.ErrorIs(t, err, net.ErrClosed)
 		}
 		require.Equal(t, []string{"billing/all"}, g.broker.Subscriptions())
+	})
+}
+
+// The faults strike while other goroutines send and settle, so each run interleaves differently.
+func TestClientLosesNothingAmidFaults(t *testing.T) {
+	withRigs(t, map[string]func(*amqptest.Broker){
+		"connection is lost": (*amqptest.Broker).Cut,
+		"links are lost":     func(b *amqptest.Broker) { b.Detach("q") },
+	}, func(t *testing.T, g *rig, fault func(*amqptest.Broker)) {
+		g.dial()
+		ended := g.consume(fromQueue("q"), &ConsumeOptions{Handlers: 4}, nil)
+		var results [4][30]error
+		var senders sync.WaitGroup
+		for group := range results {
+			senders.Go(func() {
+				for n := range results[group] {
+					if n == 5+6*group {
+						fault(g.broker)
+					}
+					m := NewText(fmt.Sprintf("%d/%d", group, n))
+					m.GroupID = Some(fmt.Sprint(group))
+					_, results[group][n] = g.Send(g.within(time.Minute), toQueue("q"), m)
+				}
+			})
+		}
+		senders.Wait()
+		require.NoError(t, <-ended)
+		handled := strings.Fields(g.handled.String())
+		for group := range results {
+			last := -1
+			for n, err := range results[group] {
+				require.NotErrorIs(t, err, context.DeadlineExceeded)
+				switch at := slices.Index(handled, fmt.Sprintf("%d/%d", group, n)); {
+				case err == nil:
+					require.Greater(t, at, last, "%d/%d is lost or out of order", group, n)
+					last = at
+				case !errors.Is(err, ErrOutcomeUnknown):
+					require.Negative(t, at, "%d/%d arrived after %v", group, n, err)
+				}
+			}
+		}
 	})
 }

@@ -133,7 +133,7 @@ func (k *connection) receive(ctx context.Context, from Consumer, l Link, options
 	case <-ctx.Done():
 		return nil, nil, ctx.Err()
 	case <-k.amqp.Done():
-		return nil, nil, cmp.Or(k.amqp.Err(), errClientClosed)
+		return nil, nil, cmp.Or(k.amqp.Err(), error(&amqp.ConnError{}))
 	}
 	o := &OpenConsumer{Destination: from.Destination, durable: from.Durable}
 	wanted, cancel := context.WithCancel(k.ctx)

@@ -107,7 +107,7 @@ func (c *connection) frame(channel uint16, body []byte) bool {
 	case 0x12:
 		c.attach(channel, fields)
 	case 0x13:
-		if l := c.links[[2]uint32{uint32(channel), number(at(fields, 4))}]; l != nil && len(at(fields, 4)) > 0 && l.Receiver {
+		if l := c.links[[2]uint32{uint32(channel), number(at(fields, 4))}]; l != nil && len(at(fields, 4)) > 0 && l.Receiver && !l.detached {
 			l.credit = number(at(fields, 5)) + number(at(fields, 6)) - l.count
 			l.from.deliver()
 			if drain := at(fields, 8); len(drain) > 0 && drain[0] == 0x41 {

@@ -44,7 +44,7 @@ func (b *Broker) eachLink(address string, do func(*link)) {
 	defer b.mu.Unlock()
 	for _, c := range b.live {
 		for _, l := range c.links {
-			if l.Address == address {
+			if l.Address == address && !l.detached {
 				do(l)
 			}
 		}
