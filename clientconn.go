@@ -38,11 +38,10 @@ type connection struct {
 	replies   lazy[*replyQueue]
 	scheduler lazy[bool]
 
-	mu        sync.Mutex // guards the fields below, and users and used of the senders
-	senders   map[Destination]*sender
-	receivers int
-	uses      uint64
-	closed    bool
+	mu      sync.Mutex // guards the fields below, and users and used of the senders
+	senders map[Destination]*sender
+	uses    uint64
+	closed  bool
 }
 
 func newConnection(c *Client, endpoint int, conn *amqp.Conn, t *transport.Conn) *connection {
@@ -129,7 +128,9 @@ func (k *connection) receive(ctx context.Context, from Consumer, l Link, options
 	}
 	select {
 	case k.receiving <- struct{}{}:
-		k.countReceivers(+1)
+		k.mu.Lock()
+		k.trim()
+		k.mu.Unlock()
 	case <-ctx.Done():
 		return nil, nil, ctx.Err()
 	case <-k.amqp.Done():
@@ -141,7 +142,6 @@ func (k *connection) receive(ctx context.Context, from Consumer, l Link, options
 	k.spawn(&k.tasks, func() {
 		defer close(left)
 		defer func() { <-k.receiving }()
-		defer k.countReceivers(-1)
 		attached <- k.withSession(wanted, func(session *amqp.Session) {
 			o.session = session
 			err := o.attach(wanted, l, options)
@@ -169,13 +169,6 @@ func (k *connection) receive(ctx context.Context, from Consumer, l Link, options
 		cancel()
 		return nil, nil, ctx.Err()
 	}
-}
-
-func (k *connection) countReceivers(more int) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.receivers += more
-	k.trim()
 }
 
 // A lazy is a value of a connection that is made when a call first needs it. Calls can give up waiting

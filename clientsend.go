@@ -19,7 +19,7 @@ import (
 // is an error that matches [ErrUnsupported].
 func (c *Client) Send(ctx context.Context, p Producer, m *Message) (Stamp, error) {
 	s, err := c.sendMessage(ctx, p, m)
-	if err = published(p.Destination, err); errors.Is(err, ErrNotSent) {
+	if err = c.published(p.Destination, err); errors.Is(err, ErrNotSent) {
 		return Stamp{}, err
 	}
 	return s, err
@@ -36,8 +36,9 @@ func (c *Client) sendMessage(ctx context.Context, p Producer, m *Message) (s Sta
 }
 
 // published returns the result of a send as in JMS, where a topic needs no subscribers.
-func published(to Destination, err error) error {
-	if to.Kind.IsTopic() && errors.Is(err, ErrReleased) {
+// RabbitMQ releases a message that no queue takes; from other peers a release means a failure.
+func (c *Client) published(to Destination, err error) error {
+	if to.Kind.IsTopic() && errors.Is(err, ErrReleased) && c.last().peer.isRabbitMQ() {
 		return nil
 	}
 	return err
@@ -47,7 +48,7 @@ func published(to Destination, err error) error {
 // id, expiration, properties and body, but not what would make the broker drop, misroute or refuse
 // it, such as Artemis's id for duplicate detection. Errors are those of [Client.Send].
 func (c *Client) Forward(ctx context.Context, to Destination, v View) error {
-	return published(to, c.send(ctx, to, func(k *connection, dst []byte) ([]byte, error) {
+	return c.published(to, c.send(ctx, to, func(k *connection, dst []byte) ([]byte, error) {
 		return v.appendForward(dst, k.peer, to, time.Now())
 	}))
 }

@@ -40,8 +40,12 @@ func TestClientSendReportsOutcome(t *testing.T) {
 		"modified":            {Queue, amqptest.Modified(), ErrNotAccepted},
 		"released":            {Queue, amqptest.Released(), ErrReleased},
 		"no subscribers":      {Topic, amqptest.Released(), nil},
+		"released topic":      {Topic, amqptest.Released(), ErrReleased},
 	}, func(t *testing.T, g *rig, row row) {
 		g.broker.Outcome = func(string, []byte) []byte { return row.state }
+		if row.want == nil {
+			g.options.Peer = RabbitMQ()
+		}
 		g.dial()
 		stamp, err := g.Send(t.Context(), Producer{Destination: row.kind.Named("q")}, NewText(privateBody))
 		require.ErrorIs(t, err, row.want)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/goamqp"
 	"github.com/amqpjms/amqpjms/internal/transport"
 )
 
@@ -110,7 +111,7 @@ func (k *connection) dropSender(s *sender) {
 
 // trim closes the senders that have been idle for longest, while there are too many. k.mu is held.
 func (k *connection) trim() {
-	for k.closed || len(k.senders) > min(maxSenders, cap(k.sessions)-k.receivers) {
+	for k.closed || len(k.senders) > min(maxSenders, cap(k.sessions)-len(k.receiving)) {
 		var oldest *sender
 		for _, s := range k.senders {
 			if s.users == 0 && (oldest == nil || s.used < oldest.used) {
@@ -150,7 +151,9 @@ func (k *connection) attachSender(ctx context.Context, session *amqp.Session, s 
 	if err := cmp.Or(err, k.fits(&l)); err != nil {
 		return err
 	}
-	if s.amqp, err = session.NewSender(ctx, l.Address, options); err != nil {
+	ctx, cancel := context.WithTimeout(ctx, connectLimit) // or a silent link would stay in the cache
+	defer cancel()
+	if s.amqp, err = session.NewSender(goamqp.HideDeadline(ctx), l.Address, options); err != nil {
 		return err
 	}
 	s.link = k.transport.Link(s.amqp.LinkName())

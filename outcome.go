@@ -128,7 +128,7 @@ func (p *Peer) expiredOutcome() Outcome {
 // countsReleases reports whether a release may count toward a limit of deliveries, as on RabbitMQ's
 // quorum queues before 4.3.
 func (p *Peer) countsReleases() bool {
-	return p.Product == productRabbitMQ || p.Product == productRabbitMQ3
+	return p.isRabbitMQ() && !p.RetriesLater // which only 4.3 can
 }
 
 // RetryLater returns options for go-amqp's Receiver.ModifyMessage that ask for redelivery at a

@@ -166,6 +166,11 @@ const (
 	productServiceBus = "Azure Service Bus"
 )
 
+// isRabbitMQ reports whether the peer is any version of RabbitMQ.
+func (p *Peer) isRabbitMQ() bool {
+	return p.Product == productRabbitMQ || p.Product == productRabbitMQ3
+}
+
 // Artemis returns the peer ActiveMQ Artemis (2.40.0 to 2.55.0).
 func Artemis() Peer {
 	return Peer{Product: productArtemis, Delay: DelayAbsolute, CorrelationIDs: IDFormJMS,

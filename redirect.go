@@ -115,7 +115,7 @@ func (m *RawMessage) nullAnnotations() (entries []Entry) {
 
 // checksUserID reports whether the peer may refuse a message with the user-id of another connection.
 func (p *Peer) checksUserID() bool {
-	return p.Product == productRabbitMQ || p.Product == productRabbitMQ3 || p.Product == productBrokerJ
+	return p.isRabbitMQ() || p.Product == productBrokerJ
 }
 
 // propertiesSection returns a properties section with encoded fields, of which nil ones are absent.

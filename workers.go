@@ -55,8 +55,8 @@ type Workers struct {
 	//
 	// With a message that returns to the broker, the later ones of its group return too, and are
 	// redelivered in order, but after those in flight. At RabbitMQ, where that could use up their
-	// deliveries, they wait up to 3 s for it instead. A message that keeps coming back is held 25 ms
-	// longer each time, up to 10 s.
+	// deliveries, they wait up to 3 s for it instead, and then go on. A message that keeps coming back
+	// is held 25 ms longer each time, up to 10 s.
 	Failed func(View, error) Outcome
 
 	// SkipExpired settles a message that has expired by this machine's clock without handling it. The
@@ -187,7 +187,7 @@ func (w *Workers) returns(o Outcome) bool {
 	case o == Rejected:
 		return c.Peer.RequeuesRejected
 	case o == ModifiedUndeliverableHere:
-		return !c.Peer.countsReleases() // RabbitMQ drops it
+		return !c.Peer.isRabbitMQ() // which drops it
 	}
 	return true
 }

@@ -16,6 +16,7 @@ type delivery struct {
 	view    View
 	err     error   // why the message is not handled, or not again
 	outcome Outcome // once it is decided
+	sum     uint64  // its fingerprint, from before a handler could change it
 	expired bool
 	retries int // so far
 	returns int // how often it came back from the broker

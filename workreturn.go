@@ -2,9 +2,11 @@ package amqpjms
 
 import (
 	"fmt"
-	"hash/crc64"
+	"hash/maphash"
 	"slices"
 	"time"
+
+	"github.com/Azure/go-amqp"
 )
 
 const (
@@ -30,7 +32,7 @@ type absence struct {
 // expect notes that j is about to return to the broker. With keepPlace, its group waits for it.
 // r.mu is held.
 func (r *workRun) expect(j *work, keepPlace bool) {
-	sum := fingerprint(j.view)
+	sum := j.sum
 	a := &absence{returns: j.returns + 1}
 	if keepPlace {
 		a.place = j
@@ -77,7 +79,7 @@ func (r *workRun) forgetAll() {
 // enqueue adds a received message to the queue, in its old place if that was kept. r.mu is held.
 func (r *workRun) enqueue(j *work) {
 	if len(r.absent) > 0 {
-		sum := fingerprint(j.view)
+		sum := j.sum
 		i := slices.IndexFunc(r.absent[sum], func(a *absence) bool { return a.place == nil || a.place.key == j.key })
 		if i >= 0 {
 			a := r.absent[sum][i]
@@ -94,22 +96,59 @@ func (r *workRun) enqueue(j *work) {
 }
 
 // fingerprint identifies a message over its deliveries by parts that brokers must not change
-// [amqp 3.2]. The id is not enough, as messages need not have one.
-func fingerprint(v View) uint64 {
-	h := crc64.New(crc64.MakeTable(crc64.ECMA))
-	id, _ := v.MessageID()
-	correlation, _ := v.CorrelationID()
-	sequence, _ := v.GroupSeq()
-	fmt.Fprintln(h, id, correlation, sequence)
+// [amqp 3.2]. The id is not enough, as it may be missing or the same in many messages.
+func fingerprint(seed maphash.Seed, v View) uint64 {
 	if v.raw != nil {
-		h.Write(v.raw.ApplicationProperties)
-		h.Write(v.raw.Body)
-		return h.Sum64()
+		return hashBytes(seed, v.raw.Properties, v.raw.ApplicationProperties, v.raw.Body)
 	}
 	m := v.message()
-	for _, data := range m.Data {
-		h.Write(data)
+	p := propertiesOf(m)
+	parts := [...]uint64{
+		hashValues(seed, p.MessageID, p.CorrelationID, m.Value), hashBytes(seed, m.Data...), uint64(optional(p.GroupSequence).v),
+		maphash.String(seed, optional(p.Subject).v), uint64(numberFromTime(p.CreationTime).n),
 	}
-	fmt.Fprintf(h, "%x %x %x", m.ApplicationProperties, m.Value, m.Sequence)
-	return h.Sum64()
+	sum := maphash.Comparable(seed, parts)
+	for _, sequence := range m.Sequence {
+		sum = sum*hashPrime + hashValues(seed, sequence...)
+	}
+	if p.MessageID == nil {
+		sum += hashValues(seed, m.ApplicationProperties)
+	}
+	return sum
+}
+
+const hashPrime = 1<<40 + 0x1b3 // that of FNV
+
+func hashBytes(seed maphash.Seed, parts ...[]byte) (sum uint64) {
+	for _, b := range parts {
+		sum = sum*hashPrime + maphash.Bytes(seed, b)
+	}
+	return sum
+}
+
+// hashValues hashes decoded AMQP values.
+func hashValues(seed maphash.Seed, values ...any) (sum uint64) {
+	for _, v := range values {
+		sum *= hashPrime
+		switch v := v.(type) {
+		case nil:
+		case string:
+			sum += maphash.String(seed, v)
+		case []byte:
+			sum += maphash.Bytes(seed, v)
+		case []any:
+			sum += hashValues(seed, v...)
+		case map[string]any:
+			for key, value := range v { // in any order
+				sum += (maphash.String(seed, key) | 1) * hashValues(seed, value)
+			}
+		case amqp.UUID:
+			sum += maphash.Bytes(seed, v[:])
+		case bool, int32, int64, uint32, uint64, float64:
+			sum += scalarFrom(v).bits
+		default: // rare
+			sum += maphash.String(seed, fmt.Sprint(v))
+		}
+	}
+	return sum
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"runtime"
 	"strconv"
 	"sync"
@@ -49,6 +50,7 @@ type workRun struct {
 	starting context.Context // handlers start until it ends
 	working  context.Context // of handlers
 	stop     func()          // ends working
+	seed     maphash.Seed    // of fingerprints
 	handlers sync.WaitGroup
 	emptied  chan struct{} // signals that held has become 0 while draining
 
@@ -89,7 +91,7 @@ func (r *workRun) run(ctx context.Context) error {
 	if r.flushes() {
 		r.starting = settling
 	}
-	r.queue, r.credit = newWorkQueue(r.Handlers), r.Held
+	r.queue, r.credit, r.seed = newWorkQueue(r.Handlers), r.Held, maphash.MakeSeed()
 	r.paused, r.absent = map[*work]*time.Timer{}, map[uint64][]*absence{}
 	r.ended, r.emptied = make(chan struct{}), make(chan struct{}, 1)
 
@@ -139,6 +141,7 @@ func (r *workRun) shutDown(ctx context.Context, why error, stopReceiving func())
 	_ = r.link.DrainCredit(draining, nil) // if the link is lost, settling fails too
 	stopDraining()
 	if r.flushes() {
+		stopReceiving = sync.OnceFunc(stopReceiving) // take nothing that can no longer be handled
 		r.awaitEmpty(grace)
 		stopReceiving()
 		r.awaitEmpty(grace)
@@ -234,7 +237,8 @@ func (r *workRun) receive(ctx context.Context) {
 // take adds a message to the queue, and starts a goroutine if it can be handled now.
 func (r *workRun) take(m *amqp.Message) {
 	j := &work{delivery: delivery{message: m}}
-	if j.view, j.err = r.policy.view(m); j.err == nil {
+	j.view, j.err = r.policy.view(m)
+	if j.sum = fingerprint(r.seed, j.view); j.err == nil {
 		j.key, j.err = r.key(j.view)
 	}
 	r.mu.Lock()

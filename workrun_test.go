@@ -148,3 +148,20 @@ func TestWorkersSkipExpired(t *testing.T) {
 		})
 	}
 }
+
+func TestWorkersRecognizeEditedMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var got []int64
+		w := &Workers{Consumer: Consumer{Peer: RabbitMQ()}, Handlers: 1, Held: 5, Failed: func(v View, _ error) Outcome {
+			must(Producer{}.Prepare(v.Message, time.Now()))
+			return ModifiedFailed
+		}}
+		workOn(t, w, time.Second, []string{"a", "a", "a"}, func(n int64) (Outcome, error) {
+			if got = append(got, n); len(got) == 1 {
+				return 0, errors.New("no")
+			}
+			return Accepted, nil
+		})
+		require.Equal(t, []int64{0, 0, 1, 2}, got)
+	})
+}
