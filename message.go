@@ -7,14 +7,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/goamqp"
-	"github.com/amqpjms/amqpjms/internal/java"
 )
 
 // An Editor sets what an application sets on a message. The zero Editor requires names of properties
@@ -389,52 +386,6 @@ func (e Editor) escaped(name string) (string, error) {
 		return EscapePropertyName(name)
 	}
 	return name, nil
-}
-
-// CheckPropertyName returns an error, a *[ValueError], unless name is a valid name of a JMS
-// property: a Java identifier with characters up to U+FFFF, and not one of the upper-case words
-// NULL, TRUE, FALSE, NOT, AND, OR, BETWEEN, LIKE, IN, IS and ESCAPE [jms 3.8.1.1].
-func CheckPropertyName(name string) error {
-	wrong := func(why string) error {
-		return &ValueError{What: "property", Value: quote(name), Err: errors.New(why)}
-	}
-	switch name {
-	case "":
-		return wrong("empty")
-	case "NULL", "TRUE", "FALSE", "NOT", "AND", "OR", "BETWEEN", "LIKE", "IN", "IS", "ESCAPE":
-		return wrong("reserved word in JMS selectors")
-	}
-	n := java.IdentifierLen(name)
-	if n == len(name) {
-		return nil
-	}
-	r, _ := utf8.DecodeRuneInString(name[n:])
-	if n == 0 {
-		return wrong(strconv.QuoteRune(r) + " cannot start a Java identifier")
-	}
-	return wrong(strconv.QuoteRune(r) + " cannot be in a Java identifier")
-}
-
-// Apache Camel's escapes for characters that Java identifiers cannot contain.
-const (
-	escapedHyphen = "_HYPHEN_"
-	escapedDot    = "_DOT_"
-)
-
-// EscapePropertyName replaces "-" by _HYPHEN_ and "." by _DOT_, because Qpid JMS hides names that
-// are not Java identifiers. A name that contains these words is an error, a *[ValueError], as
-// [UnescapePropertyName] could not restore it.
-func EscapePropertyName(name string) (string, error) {
-	escaped := strings.NewReplacer("-", escapedHyphen, ".", escapedDot).Replace(name)
-	if UnescapePropertyName(escaped) != name {
-		return "", &ValueError{What: "property", Value: quote(name), Err: errors.New("contains _HYPHEN_ or _DOT_, the escapes of hyphens and dots")}
-	}
-	return escaped, nil
-}
-
-// UnescapePropertyName reverses [EscapePropertyName].
-func UnescapePropertyName(escaped string) string {
-	return strings.NewReplacer(escapedHyphen, "-", escapedDot, ".").Replace(escaped)
 }
 
 // replaceAnnotation sets an annotation, or removes it if value is nil.
