@@ -144,7 +144,15 @@ func (k *connection) receive(ctx context.Context, from Consumer, l Link, options
 		defer func() { <-k.receiving }()
 		attached <- k.withSession(wanted, func(session *amqp.Session) {
 			o.session = session
-			err := o.attach(wanted, l, options)
+			// Artemis can fall silent for good if a session ends before it has answered the attach.
+			attaching, giveUp := context.WithCancel(k.ctx)
+			stop := context.AfterFunc(wanted, func() { time.AfterFunc(leaveLimit, giveUp) })
+			err := wanted.Err()
+			if err == nil {
+				err = o.attach(attaching, l, options)
+			}
+			stop()
+			giveUp()
 			if attached <- err; err == nil {
 				<-wanted.Done()
 				_ = o.Leave(k.ctx) // an error means that it has ended

@@ -122,7 +122,7 @@ func TestClientTakesOverSubscription(t *testing.T) {
 		topic, from := s.durable(t)
 		o := amqpjms.ClientOptions{ClientID: s.name}
 		old := s.serviceWith(t, o)
-		old.mailbox(t, from)
+		before := old.mailbox(t, from)
 		closed := make(chan bool, 1)
 		time.AfterFunc(time.Second, func() { closed <- old.Close(t.Context()) == nil })
 		c := s.serviceWith(t, o)
@@ -130,6 +130,7 @@ func TestClientTakesOverSubscription(t *testing.T) {
 		require.True(t, arrival(t, closed))
 		c.sendTexts(t, topic, "taken over")
 		in.expect(t, "taken over")
+		assert.EqualValues(t, 2, before.attaches.Load()+in.attaches.Load(), "attaches of both")
 	}, javaBrokers()...)
 }
 

@@ -124,7 +124,7 @@ func TestClientRefusesIgnoredDelay(t *testing.T) {
 		c, q := s.service(t), s.node(t, "queue")
 		for name, send := range c.delayedSends(t, q, time.Hour) {
 			err := send()
-			assert.Error(t, err, name)
+			assert.ErrorIs(t, err, amqpjms.ErrNotSent, name)
 			if s.broker.product == activeMQ().product {
 				assert.ErrorContains(t, err, "schedulerSupport", name)
 			}

@@ -40,7 +40,8 @@ type Conn struct {
 	out      []byte     // frames that wait for the flusher
 	deadline time.Time  // of writes
 	links    map[linkKey]*Link
-	saidBye  bool // a close frame was written
+	sessions map[uint16][]byte // by channel: nil, or a begin that waits for the end of the session
+	saidBye  bool              // a close frame was written
 	closing  bool
 	err      error
 	peer     Peer
@@ -57,7 +58,7 @@ type Peer struct {
 // Wrap returns a connection for amqp.NewConn. A received frame of more than maxFrame bytes is an
 // error, and of a message only maxMessage bytes are kept; see [Open].
 func Wrap(conn net.Conn, maxFrame, maxMessage int) *Conn {
-	c := &Conn{Conn: conn, over: make(chan struct{}), flushed: make(chan struct{}), links: map[linkKey]*Link{}}
+	c := &Conn{Conn: conn, over: make(chan struct{}), flushed: make(chan struct{}), links: map[linkKey]*Link{}, sessions: map[uint16][]byte{}}
 	c.in = reader{from: bufio.NewReaderSize(conn, 2*maxFrame), maxFrame: maxFrame, maxMessage: maxMessage, sizes: map[linkKey]int64{}}
 	c.markOver = sync.OnceFunc(func() { close(c.over) })
 	c.filled.L, c.drained.L = &c.mu, &c.mu

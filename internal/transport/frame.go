@@ -14,12 +14,15 @@ const headSize = 8
 // Descriptors of performatives [amqp 2.7] [amqp 5.3.3] and sections [amqp 3.2].
 const (
 	performOpen        = 0x10
+	performBegin       = 0x11
 	performAttach      = 0x12
 	performTransfer    = 0x14
 	performDetach      = 0x16
 	performEnd         = 0x17
 	performClose       = 0x18
 	performSASLOutcome = 0x44
+
+	terminusSource = 0x28 // [amqp 3.5.3]
 
 	sectionData  = 0x75
 	sectionValue = 0x77
@@ -30,9 +33,11 @@ const (
 	openMaxFrame   = 2
 	openChannelMax = 3
 	openOffered    = 7
+	openDesired    = 8
 
 	attachName   = 0
 	attachHandle = 1
+	attachRole   = 2 // true for a receiver
 	attachSource = 5
 
 	transferHandle  = 0
@@ -44,8 +49,9 @@ const (
 	detachHandle = 0
 	detachClosed = 1
 
-	sourceDurable = 1
-	outcomeCode   = 0
+	sourceDurable  = 1
+	sourceOutcomes = 9
+	outcomeCode    = 0
 )
 
 func isProtocolHeader(b []byte) bool { return len(b) >= headSize && string(b[:4]) == "AMQP" }

@@ -3,6 +3,7 @@ package transport
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -163,7 +164,7 @@ func (c *Conn) watch(f *frame) {
 		return
 	}
 	c.peer.Sessions = int(uint16(f.number(openChannelMax, math.MaxUint16))) + 1
-	if c.peer.MaxFrame = f.number(openMaxFrame, math.MaxUint32); c.peer.MaxFrame < MinFrame {
+	if c.peer.MaxFrame = cmp.Or(f.number(openMaxFrame, 0), math.MaxUint32); c.peer.MaxFrame < MinFrame { // Broker-J sends 0 before it refuses a connection
 		f.err = fmt.Errorf("max-frame-size %d, want at least %d", c.peer.MaxFrame, MinFrame)
 	}
 	if f.has(openOffered) {
