@@ -3,6 +3,7 @@ package amqpjms
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"sync"
@@ -111,6 +112,22 @@ func (k *connection) withSession(ctx context.Context, use func(*amqp.Session)) e
 	return err
 }
 
+// attach calls f with a context that ends a while after wanted. Artemis can fall silent for good if a
+// session ends before it has answered an attach.
+func (k *connection) attach(wanted context.Context, f func(context.Context) error) error {
+	if err := wanted.Err(); err != nil {
+		return err
+	}
+	ctx, giveUp := context.WithCancel(k.ctx)
+	defer giveUp()
+	defer context.AfterFunc(wanted, func() { time.AfterFunc(leaveLimit, giveUp) })()
+	err := f(ctx)
+	if err != nil && ctx.Err() != nil {
+		return errors.New("the peer did not answer the attach")
+	}
+	return err
+}
+
 // fits returns an error if the attach of l may exceed a frame, which would end the connection.
 func (k *connection) fits(l *Link) error {
 	const otherFields = 320
@@ -144,15 +161,7 @@ func (k *connection) receive(ctx context.Context, from Consumer, l Link, options
 		defer func() { <-k.receiving }()
 		attached <- k.withSession(wanted, func(session *amqp.Session) {
 			o.session = session
-			// Artemis can fall silent for good if a session ends before it has answered the attach.
-			attaching, giveUp := context.WithCancel(k.ctx)
-			stop := context.AfterFunc(wanted, func() { time.AfterFunc(leaveLimit, giveUp) })
-			err := wanted.Err()
-			if err == nil {
-				err = o.attach(attaching, l, options)
-			}
-			stop()
-			giveUp()
+			err := k.attach(wanted, func(ctx context.Context) error { return o.attach(ctx, l, options) })
 			if attached <- err; err == nil {
 				<-wanted.Done()
 				_ = o.Leave(k.ctx) // an error means that it has ended

@@ -81,11 +81,11 @@ func (c *Client) Consume(ctx context.Context, from Consumer, o *ConsumeOptions, 
 	defer cancel()
 	defer context.AfterFunc(c.consuming, cancel)()
 
-	err := c.attachUntilDone(ctx, from, &options, func(_ *connection, from Consumer, open *OpenConsumer) error {
+	err := c.attachUntilDone(ctx, from, &options, func(k *connection, from Consumer, open *OpenConsumer) error {
 		if options.Attached != nil {
 			options.Attached()
 		}
-		s := &consumption{client: c, options: &options, workers: options.workers(from)}
+		s := &consumption{client: c, conn: k, options: &options, workers: options.workers(from)}
 		return s.run(ctx, open.Receiver, handle)
 	})
 	if errors.Is(err, errClientClosed) || errors.Is(err, ctx.Err()) && !errors.Is(err, ErrGraceOverrun) && !errors.Is(err, errUnauthorized) {
@@ -139,16 +139,17 @@ const (
 )
 
 // view reads a received envelope. With errTooLarge, the View has as much as could be read.
-func (c *Client) view(from Consumer, envelope *amqp.Message) (View, error) {
-	encoded, delivery := transport.Open(envelope)
+func (k *connection) view(from Consumer, envelope *amqp.Message) (View, error) {
+	encoded, delivery := k.transport.Open(envelope)
 	if delivery == transport.Aborted {
 		return View{}, errAborted
 	}
 	m := new(RawMessage)
 	err := m.Parse(encoded)
+	m.msg = encoded // for View.Encoded, even if it is malformed
 	if delivery == transport.TooLarge {
 		err = &ValueError{What: "message from", Value: from.Destination.String(),
-			Err: errTooLarge.mark(fmt.Errorf("larger than %d bytes (ClientOptions.MaxMessageSize)", c.options.MaxMessageSize))}
+			Err: errTooLarge.mark(fmt.Errorf("larger than %d bytes (ClientOptions.MaxMessageSize)", k.client.options.MaxMessageSize))}
 	}
 	return from.ViewRaw(m, time.Now()), err
 }
@@ -156,6 +157,7 @@ func (c *Client) view(from Consumer, envelope *amqp.Message) (View, error) {
 // A consumption is the workPolicy of one attach of Consume.
 type consumption struct {
 	client    *Client
+	conn      *connection
 	options   *ConsumeOptions
 	workers   *Workers
 	stop      context.CancelCauseFunc
@@ -185,7 +187,7 @@ func (s *consumption) run(ctx context.Context, link workSource, handle func(cont
 }
 
 func (s *consumption) view(envelope *amqp.Message) (View, error) {
-	v, err := s.client.view(s.workers.Consumer, envelope)
+	v, err := s.conn.view(s.workers.Consumer, envelope)
 	if errors.Is(err, errTooLarge) {
 		s.tooLarge = err
 	}
@@ -223,9 +225,8 @@ func (s *consumption) failed(ctx context.Context, d *delivery, err error) Outcom
 func (s *consumption) deadLetter(ctx context.Context, d *delivery) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second) // so that a full queue is logged
 	defer cancel()
-	encoded, _ := transport.Open(d.message)
 	return s.client.send(ctx, s.options.DeadLetter, func(k *connection, dst []byte) ([]byte, error) {
-		return k.complete(s.workers.Consumer).appendDeadLetter(dst, encoded, s.options.DeadLetter, summary(d.err), time.Now())
+		return k.complete(s.workers.Consumer).appendDeadLetter(dst, d.view.Encoded(), s.options.DeadLetter, summary(d.err), time.Now())
 	})
 }
 

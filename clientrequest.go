@@ -95,7 +95,7 @@ func (c *Client) requestBySelector(ctx context.Context, p Producer, m *Message, 
 			if err != nil {
 				return err
 			}
-			if reply, err = c.view(from, envelope); err == nil {
+			if reply, err = k.view(from, envelope); err == nil {
 				_ = Accepted.settle(k.ctx, o.Receiver, envelope) // the caller has the reply in any case
 			}
 			if !errors.Is(err, errAborted) {
@@ -178,7 +178,7 @@ func (k *connection) openReplies() (*replyQueue, error) {
 		for q.err == nil {
 			var envelope *amqp.Message
 			if envelope, q.err = o.Receiver.Receive(context.Background(), nil); q.err == nil {
-				if !q.deliver(k.client.view(from, envelope)) {
+				if !q.deliver(k.view(from, envelope)) {
 					k.client.log.Debug("amqpjms: reply dropped, no request waits for it")
 				}
 				q.err = Accepted.settle(context.Background(), o.Receiver, envelope)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 
 	"github.com/Azure/go-amqp"
-	"github.com/amqpjms/amqpjms/internal/goamqp"
 	"github.com/amqpjms/amqpjms/internal/transport"
 )
 
@@ -153,9 +152,10 @@ func (k *connection) attachSender(ctx context.Context, session *amqp.Session, s 
 	}
 	ctx, cancel := context.WithTimeout(ctx, connectLimit) // or a silent link would stay in the cache
 	defer cancel()
-	if s.amqp, err = session.NewSender(goamqp.HideDeadline(ctx), l.Address, options); err != nil {
+	return k.attach(ctx, func(ctx context.Context) error {
+		if s.amqp, err = session.NewSender(ctx, l.Address, options); err == nil {
+			s.link = k.transport.Link(s.amqp.LinkName())
+		}
 		return err
-	}
-	s.link = k.transport.Link(s.amqp.LinkName())
-	return nil
+	})
 }

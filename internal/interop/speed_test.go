@@ -55,7 +55,7 @@ func BenchmarkClient(b *testing.B) {
 		{"send, Qpid JMS", jms("send")}, {"consume, Qpid JMS", jms("consume")},
 	}
 	b.Run("256B", func(b *testing.B) { runLaps(b, traffic{amqpjms.Queue.Named("small"), 32_000, 256, 64}, laps) })
-	b.Run("1MiB", func(b *testing.B) { runLaps(b, traffic{amqpjms.Queue.Named("large"), 64, 1 << 20, 8}, laps) })
+	b.Run("1MiB", func(b *testing.B) { runLaps(b, traffic{amqpjms.Queue.Named("large"), 256, 1 << 20, 8}, laps) })
 	b.Run("request", func(b *testing.B) {
 		w := traffic{amqpjms.Queue.Named("requests"), 2000, 256, 1}
 		responder, err := amqpjms.Dial(b.Context(), url, nil)

@@ -1,8 +1,8 @@
 // Package transport has wrappers for the net.Conn of a go-amqp connection, above TLS.
 //
 // go-amqp decodes every message, and closes the link or panics where it cannot. A [Conn] therefore
-// hides messages from it: go-amqp sends and receives only data sections, the envelope, and their
-// content is the message on the wire.
+// hides messages from it in an envelope: a data section whose content is the message on the wire, or
+// for a received message of several frames a ticket, which saves go-amqp's three copies of it.
 package transport
 
 import (
@@ -41,7 +41,9 @@ type Conn struct {
 	deadline time.Time  // of writes
 	links    map[linkKey]*Link
 	sessions map[uint16][]byte // by channel: nil, or a begin that waits for the end of the session
-	saidBye  bool              // a close frame was written
+	parcels  map[uint64]parcel // by ticket
+	tickets  uint64
+	saidBye  bool // a close frame was written
 	closing  bool
 	err      error
 	peer     Peer
@@ -56,10 +58,11 @@ type Peer struct {
 }
 
 // Wrap returns a connection for amqp.NewConn. A received frame of more than maxFrame bytes is an
-// error, and of a message only maxMessage bytes are kept; see [Open].
+// error, and of a message only maxMessage bytes are kept; see [Conn.Open].
 func Wrap(conn net.Conn, maxFrame, maxMessage int) *Conn {
 	c := &Conn{Conn: conn, over: make(chan struct{}), flushed: make(chan struct{}), links: map[linkKey]*Link{}, sessions: map[uint16][]byte{}}
-	c.in = reader{from: bufio.NewReaderSize(conn, 2*maxFrame), maxFrame: maxFrame, maxMessage: maxMessage, sizes: map[linkKey]int64{}}
+	c.in = reader{from: bufio.NewReaderSize(conn, 2*maxFrame), maxFrame: maxFrame, maxMessage: maxMessage, incomplete: map[linkKey]*assembly{}}
+	c.parcels = map[uint64]parcel{}
 	c.markOver = sync.OnceFunc(func() { close(c.over) })
 	c.filled.L, c.drained.L = &c.mu, &c.mu
 	go c.flush()

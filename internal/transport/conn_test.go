@@ -64,7 +64,7 @@ func (*scriptConn) SetWriteDeadline(time.Time) error { return nil }
 func atOnce() int { return 1 << 16 }
 
 // readAll returns what go-amqp would read of frames that follow a protocol header.
-func readAll(frames []byte, maxMessage int, piece func() int) ([]byte, error) {
+func readAll(frames []byte, maxMessage int, piece func() int) (*Conn, []byte, error) {
 	c := Wrap(&scriptConn{in: append([]byte(amqpHeader), frames...), piece: piece}, MinFrame, maxMessage)
 	defer c.Close()
 	var got []byte
@@ -72,7 +72,7 @@ func readAll(frames []byte, maxMessage int, piece func() int) ([]byte, error) {
 		b := make([]byte, piece())
 		n, err := c.Read(b)
 		if got = append(got, b[:n]...); err != nil {
-			return got[len(amqpHeader):], err
+			return c, got[len(amqpHeader):], err
 		}
 	}
 }
@@ -91,15 +91,15 @@ func TestRead(t *testing.T) {
 		in, want []byte
 	}{
 		{"one frame", framed(only + "00537740"), framed(only + "005375a004 00537740")},
-		{"two frames", framed(first+"0053", last+"7740"), framed(first+"005375a002 0053", last+"005375a002 7740")},
-		{"empty", framed(only, ""), framed(only, "")},
-		{"aborted", framed(aborted + "ff"), framed("005314 c0 06 05 43 40 40 40 41 0053775002")},
-		{"too large", framed(first+"010203", last+"0405"), framed(first+"005375a003 010203", last+"0053775001 005375a001 04")},
-		{"the end of a session forgets its sizes", framed(first+"010203", "00531745", only+"0405"), framed(first+"005375a003 010203", "00531745", only+"005375a002 0405")},
+		{"two frames", framed(first+"0053", last+"7740"), framed(first, last+"0053775301")},
+		{"empty", framed(only, ""), framed(only+"005375a000", "")},
+		{"aborted", framed(aborted + "ff"), framed("005314 c0 06 05 43 40 40 40 41 0053775301")},
+		{"too large", framed(only + "0102030405"), framed(only + "0053775301")},
+		{"the end of a session drops its incomplete deliveries", framed(first+"010203", "00531745", only+"0405"), framed(first, "00531745", only+"005375a002 0405")},
 		{"plain detach", framed("005316 c0 02 01 43"), framed("005316 c0 03 02 43 41")},
 		{"extended header", unhex("00000010 03000000 ffffffff 00531745"), framed("00531745")},
 	} {
-		got, err := readAll(row.in, 4, atOnce)
+		_, got, err := readAll(row.in, 4, atOnce)
 		require.Equal(t, io.EOF, err, row.name)
 		require.Equal(t, row.want, got, row.name)
 	}
@@ -115,7 +115,7 @@ func TestReadMalformed(t *testing.T) {
 		"max-frame-size 9, want at least 512":          framed("005310 c0 06 03 a100 40 5209"),
 		"unsupported descriptor of a performative: 00": framed("0080 0000000000000114 45"),
 	} {
-		_, err := readAll(in, 4, atOnce)
+		_, _, err := readAll(in, 4, atOnce)
 		require.ErrorContains(t, err, "malformed frame at byte 8: "+want)
 	}
 	_, err := Wrap(&scriptConn{in: []byte("HTTP/1.1 400"), piece: atOnce}, MinFrame, 1).Read(make([]byte, 1))
@@ -137,8 +137,8 @@ func FuzzReadSplit(f *testing.F) {
 	f.Add(uint64(1), framed(first+"0053", "", aborted, only, "005316 c0 02 01 43", "005310 45", last+"0102030405"))
 	f.Fuzz(func(t *testing.T, seed uint64, in []byte) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		want, wantErr := readAll(in, 4, atOnce)
-		got, err := readAll(in, 4, func() int { return 1 + random.IntN(40) })
+		_, want, wantErr := readAll(in, 4, atOnce)
+		_, got, err := readAll(in, 4, func() int { return 1 + random.IntN(40) })
 		require.Equal(t, want, got)
 		require.EqualError(t, err, wantErr.Error())
 	})
@@ -174,7 +174,7 @@ func FuzzEnvelope(f *testing.F) {
 			}
 			sent[handle] = nil
 		}
-		out, err := readAll(in, most, func() int { return 1 + random.IntN(600) })
+		c, out, err := readAll(in, most, func() int { return 1 + random.IntN(600) })
 		require.Equal(t, io.EOF, err)
 		for len(out) > 0 {
 			size := binary.BigEndian.Uint32(out)
@@ -186,14 +186,12 @@ func FuzzEnvelope(f *testing.F) {
 			if received[handle] = append(received[handle], f.payload...); !f.flag(transferMore) {
 				var m amqp.Message
 				require.NoError(t, m.UnmarshalBinary(received[handle]))
-				encoded, delivery := Open(&m)
-				if delivery == Aborted {
-					encoded = nil
-				}
+				encoded, delivery := c.Open(&m)
 				got, received[handle] = append(got, fmt.Sprint(delivery, encoded)), nil
 			}
 		}
 		require.Equal(t, want, got)
+		require.Empty(t, c.parcels)
 	})
 }
 

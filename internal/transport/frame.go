@@ -63,7 +63,7 @@ type linkKey struct {
 }
 
 // deleteChannel deletes the entries of a session.
-func deleteChannel[V int64 | *Link](m map[linkKey]V, channel uint16) {
+func deleteChannel[V *assembly | *Link](m map[linkKey]V, channel uint16) {
 	maps.DeleteFunc(m, func(key linkKey, _ V) bool { return key.channel == channel })
 }
 

@@ -2,52 +2,30 @@ package transport
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"math"
 
-	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
-
-// A Delivery says how much of a message an envelope holds. Any other than Whole travels as an
-// amqp-value beside the data sections, where no sender can put anything.
-type Delivery uint8
-
-const (
-	Whole    Delivery = iota
-	TooLarge          // only the start of the message
-	Aborted           // nothing of use: the peer took it back, and it is settled
-)
-
-// Open returns the encoded message in an envelope that go-amqp received over a [Conn].
-func Open(envelope *amqp.Message) ([]byte, Delivery) {
-	if len(envelope.Data) != 1 {
-		envelope.Data = [][]byte{bytes.Join(envelope.Data, nil)}
-	}
-	d, _ := envelope.Value.(uint8)
-	return envelope.Data[0], Delivery(d)
-}
-
-// maxIncomplete is the number of deliveries that a peer may interleave.
-const maxIncomplete = 1 << 16
 
 // A reader is the state of the incoming direction.
 type reader struct {
 	from                 *bufio.Reader
 	maxFrame, maxMessage int
-	offset               int64             // in the stream
-	framed               bool              // the last protocol header has been read
-	sizes                map[linkKey]int64 // of incomplete deliveries
+	offset               int64 // in the stream
+	framed               bool  // the last protocol header has been read
+	incomplete           map[linkKey]*assembly
+	spare                []byte // of the last assembly, for the next
 	frame                frame
 	head, payload        []byte // of the current frame, not yet read
 	space                []byte // of head
 	err                  error
 }
 
-// Read reads frames, with the payload of each transfer in a data section. Only one goroutine may read.
+// Read reads frames, with an envelope as the payload of each delivery. Only one goroutine may read.
 func (c *Conn) Read(b []byte) (n int, err error) {
 	r := &c.in
 	for n < len(b) && r.err == nil {
@@ -113,45 +91,21 @@ func (c *Conn) readFrame() error {
 func (c *Conn) incoming(f *frame, prefix []byte) []byte {
 	switch f.code {
 	case performTransfer:
-		return c.in.envelop(f, prefix)
+		return c.envelop(f, prefix)
 	case performDetach:
-		delete(c.in.sizes, f.link(detachHandle))
+		delete(c.in.incomplete, f.link(detachHandle))
 		f.setFlag(detachClosed, true) // after any other, the link hangs in go-amqp
 	case performEnd:
-		deleteChannel(c.in.sizes, f.channel)
+		deleteChannel(c.in.incomplete, f.channel)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		maps.DeleteFunc(c.parcels, func(_ uint64, p parcel) bool { return p.channel == f.channel })
 	case performClose:
 		c.markOver()
 	case performOpen, performSASLOutcome:
 		c.watch(f)
 	}
 	return prefix
-}
-
-// envelop appends the start of the data section for a transfer to prefix.
-func (r *reader) envelop(f *frame, prefix []byte) []byte {
-	link := f.link(transferHandle)
-	before, most := r.sizes[link], int64(r.maxMessage)
-	size := before + int64(len(f.payload))
-	delivery := Whole
-	switch {
-	case f.flag(transferAborted): // go-amqp would not count it, and so lose a credit
-		delivery, f.payload = Aborted, nil
-		f.count = transferSettled
-		f.setFlag(transferSettled, true)
-	case size > most:
-		delivery, f.payload = TooLarge, f.payload[:max(most-before, 0)]
-	}
-	if f.flag(transferMore) {
-		if r.sizes[link] = size; len(r.sizes) > maxIncomplete {
-			f.err = fmt.Errorf("more than %d incomplete deliveries", maxIncomplete)
-		}
-	} else if delete(r.sizes, link); delivery != Whole {
-		prefix = wire.AppendUbyte(wire.AppendDescriptor(prefix, sectionValue), uint8(delivery))
-	}
-	if len(f.payload) == 0 { // so that empty frames cannot pile up
-		return prefix
-	}
-	return wire.AppendSize(wire.AppendDescriptor(prefix, sectionData), wire.Binary, len(f.payload))
 }
 
 // watch notes what the peer says in the handshake.

@@ -2,13 +2,9 @@ package transport
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"net"
 	"runtime"
-	"time"
-
-	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
 // gatherLimit is the number of waiting bytes from which Write blocks.
@@ -44,104 +40,6 @@ func (c *Conn) Write(b []byte) (int, error) {
 	}
 	c.filled.Signal()
 	return len(b), nil
-}
-
-// outgoing adapts a frame of go-amqp, and reports whether to send it. c.mu is held.
-func (c *Conn) outgoing(f *frame) bool {
-	switch f.code {
-	case performTransfer:
-		first := f.has(transferID)
-		if first {
-			f.cutEnvelope()
-		}
-		l := c.links[f.link(transferHandle)]
-		return l == nil || l.admit(first)
-	case performOpen:
-		f.set(openMaxFrame, wire.AppendUint(nil, uint32(c.in.maxFrame)))
-		// Without it, two Clients with one id take a subscription from each other at Broker-J.
-		f.set(openDesired, appendSymbols(nil, "sole-connection-for-container"))
-	case performBegin:
-		// When the peer ends a session, go-amqp may reuse its channel before it has answered.
-		if _, inUse := c.sessions[f.channel]; inUse {
-			c.sessions[f.channel] = f.appendHead(nil, nil)
-			return false
-		}
-		c.sessions[f.channel] = nil
-	case performAttach:
-		if !f.flag(attachRole) {
-			f.set(attachSource, senderSource())
-		}
-		c.attach(f)
-	case performDetach:
-		key := f.link(detachHandle)
-		if l := c.links[key]; l != nil && l.kept {
-			f.setFlag(detachClosed, false) // [amqp 2.6.4]
-		}
-		delete(c.links, key)
-	case performEnd:
-		deleteChannel(c.links, f.channel)
-		c.nudge(time.Millisecond)
-		if begin := c.sessions[f.channel]; begin != nil {
-			c.out, c.sessions[f.channel] = append(f.appendHead(c.out, nil), begin...), nil
-			return false
-		}
-		delete(c.sessions, f.channel)
-	case performClose:
-		c.saidBye = true
-	}
-	return true
-}
-
-// nudge sends a few heartbeats, at growing intervals. Artemis holds back its answer to an end for up to
-// two seconds, unless another frame arrives.
-func (c *Conn) nudge(after time.Duration) {
-	time.AfterFunc(after, func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if c.saidBye || c.closing || c.err != nil {
-			return
-		}
-		c.out = append(c.out, 0, 0, 0, headSize, headSize/4, 0, 0, 0)
-		c.filled.Signal()
-		if after < 100*time.Millisecond {
-			c.nudge(10 * after)
-		}
-	})
-}
-
-// senderSource returns a source that names its outcomes, as go-amqp cannot. Without them Broker-J
-// refuses a message by closing the link, which leaves the outcome of all others in flight unknown.
-func senderSource() []byte {
-	b := wire.AppendDescriptor(nil, terminusSource)
-	start := len(b)
-	b = wire.Begin(b)
-	for range sourceOutcomes {
-		b = wire.AppendNull(b)
-	}
-	b = appendSymbols(b, "amqp:accepted:list", "amqp:rejected:list", "amqp:released:list", "amqp:modified:list")
-	return wire.End(b, start, wire.List, sourceOutcomes+1)
-}
-
-func appendSymbols(b []byte, symbols ...string) []byte {
-	start := len(b)
-	b = wire.BeginArray(b, wire.Symbol)
-	for _, s := range symbols {
-		b = wire.AppendElement(b, s)
-	}
-	return wire.End(b, start, wire.Array, len(symbols))
-}
-
-// cutEnvelope removes the start of the data section from the first frame of a delivery.
-func (f *frame) cutEnvelope() {
-	r := wire.NewReader(f.payload)
-	if code, _ := r.Descriptor(); code == sectionData && r.Next() == wire.Binary {
-		var head wire.Head
-		if n, done, _ := head.Read(r.Remaining()); done {
-			f.payload = r.Remaining()[n:]
-			return
-		}
-	}
-	f.err = errors.New("the message does not start with a data section")
 }
 
 // flush sends what Write has queued, until the connection ends.

@@ -1,0 +1,90 @@
+package transport
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/wire"
+)
+
+const (
+	maxIncomplete = 1 << 16 // deliveries that a peer may interleave
+	maxSpare      = 4 << 20 // bytes that are kept for the next assembly
+)
+
+// A Delivery says how much of a message has arrived.
+type Delivery uint8
+
+const (
+	Aborted  Delivery = iota // nothing: the peer took it back, or its session has ended
+	TooLarge                 // only its start
+	Whole
+)
+
+// An assembly is a message of which more frames may follow.
+type assembly struct {
+	encoded  []byte
+	delivery Delivery
+}
+
+// A parcel is a message that waits for its ticket to come through go-amqp.
+type parcel struct {
+	assembly
+	channel uint16
+}
+
+// Open returns the encoded message of an envelope that go-amqp has received. Call it once for each.
+func (c *Conn) Open(envelope *amqp.Message) ([]byte, Delivery) {
+	ticket, ok := envelope.Value.(uint64)
+	if !ok {
+		return envelope.GetData(), Whole
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := c.parcels[ticket]
+	delete(c.parcels, ticket)
+	return p.encoded, p.delivery
+}
+
+// envelop appends the start of a transfer's envelope to prefix, and takes the payload unless it goes
+// into that. No sender can forge a ticket, as go-amqp sees a payload only inside a data section.
+func (c *Conn) envelop(f *frame, prefix []byte) []byte {
+	r, link := &c.in, f.link(transferHandle)
+	a, more, aborted := r.incomplete[link], f.flag(transferMore), f.flag(transferAborted)
+	if a == nil {
+		if !more && !aborted && len(f.payload) <= r.maxMessage {
+			return wire.AppendSize(wire.AppendDescriptor(prefix, sectionData), wire.Binary, len(f.payload))
+		}
+		a, r.spare = &assembly{r.spare[:0], Whole}, nil
+		if r.incomplete[link] = a; len(r.incomplete) > maxIncomplete {
+			f.err = fmt.Errorf("more than %d incomplete deliveries", maxIncomplete)
+		}
+	}
+	a.add(f.payload, r.maxMessage)
+	switch f.payload = nil; {
+	case aborted: // go-amqp would not count it, and so lose a credit
+		*a = assembly{}
+		f.count = transferSettled
+		f.setFlag(transferSettled, true)
+	case more:
+		return prefix
+	}
+	delete(r.incomplete, link)
+	if cap(a.encoded) <= maxSpare {
+		r.spare, a.encoded = a.encoded, bytes.Clone(a.encoded)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.tickets++
+	c.parcels[c.tickets] = parcel{*a, f.channel}
+	return wire.AppendUlong(wire.AppendDescriptor(prefix, sectionValue), c.tickets)
+}
+
+// add appends as much of a payload as the limit allows.
+func (a *assembly) add(payload []byte, limit int) {
+	if room := limit - len(a.encoded); len(payload) > room {
+		payload, a.delivery = payload[:room], TooLarge
+	}
+	a.encoded = append(a.encoded, payload...)
+}
