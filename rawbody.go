@@ -7,36 +7,86 @@ import (
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
+// A dataUse says what readBody does with data sections.
+type dataUse uint8
+
+const (
+	skipData dataUse = iota // note only that there are some
+	keepData                // alias each
+	joinData                // make one of all
+)
+
+// These stand for sections that were skipped. They never reach a caller of the package.
+var (
+	skippedData      = [][]byte{nil}
+	skippedSequences = [][]any{nil}
+)
+
+// readBody reads the body sections into b and returns their number. read returns the value of an
+// amqp-value or amqp-sequence, or its typeOf to skip it.
+func (m *RawMessage) readBody(b *Body, data dataUse, read func(RawValue) (any, *wire.Error)) (sections int, err error) {
+	for s, err := range m.BodySections() {
+		if err != nil {
+			return 0, err
+		}
+		switch s.Kind {
+		case SectionFooter:
+			continue
+		case SectionData:
+			switch r := wire.NewReader(s.Value); {
+			case data == skipData:
+				b.Data = skippedData
+			case b.Data == nil:
+				b.Data = [][]byte{r.Binary()}
+			case data == joinData:
+				b.Data[0] = append(b.Data[0], r.Binary()...) // the first is clipped, so this copies
+			default:
+				b.Data = append(b.Data, r.Binary())
+			}
+		default:
+			v, e := read(s.Value)
+			switch list, _ := v.([]any); {
+			case e != nil:
+				return 0, wireError("body", s.Offset+len(s.Bytes)-len(s.Value), e)
+			case s.Kind == SectionAMQPValue:
+				b.Value = v
+			case list == nil:
+				b.Sequences = skippedSequences
+			default:
+				b.Sequences = append(b.Sequences, list)
+			}
+		}
+		sections++
+	}
+	return sections, nil
+}
+
+// decodeSection decodes the value of a body section.
+func decodeSection(v RawValue) (any, *wire.Error) {
+	r := wire.NewReader(v)
+	if r.Null() {
+		return amqp.Null{}, nil
+	}
+	return readAny(&r, 0), r.Err()
+}
+
 // kind returns the kind of message; see [View.Kind].
 func (m *RawMessage) kind() (MessageKind, error) {
 	annotation, err := m.kindAnnotation()
 	if err != nil {
 		return 0, err
 	}
-	if kind, err := messageKind(numberFrom(annotation)); err == nil && kind.ok {
+	if kind, err := MessageKindFrom(annotation); err == nil && kind.ok {
 		return kind.v, nil
 	}
-	var form bodyForm
-	var value any
-	for s, err := range m.BodySections() {
-		if err != nil {
-			return 0, err
-		}
-		switch s.Kind {
-		case SectionData:
-			form = formData
-		case SectionAMQPSequence:
-			form = formSequence
-		case SectionAMQPValue:
-			value = typeOf(s.Value)
-			form = Body{Value: value}.form()
-		}
-	}
-	contentType, err := m.kindContentType(annotation, form)
-	if err != nil {
+	var b Body
+	if _, err := m.readBody(&b, skipData, func(v RawValue) (any, *wire.Error) { return typeOf(v), nil }); err != nil {
 		return 0, err
 	}
-	return kindOf(annotation, contentType, form, value), nil
+	if b.ContentType, err = m.kindContentType(nil, b.form()); err != nil {
+		return 0, err
+	}
+	return b.Kind(), nil
 }
 
 // kindAnnotation returns the annotation that tells the kind of message, nil if it is not an integer.
@@ -62,38 +112,14 @@ func (m *RawMessage) kindContentType(annotation any, form bodyForm) (string, err
 // decodeBody decodes the body: all of it, or only amqp-values and amqp-sequences of these types,
 // with None for any type.
 func (m *RawMessage) decodeBody(whole bool, types []wire.Type) (b Body, err error) {
-	for s, err := range m.BodySections() {
-		if err != nil {
-			return Body{}, err
+	_, err = m.readBody(&b, keepData, func(v RawValue) (any, *wire.Error) {
+		if whole || slices.Contains(types, v.typ()) || slices.Contains(types, wire.None) {
+			return decodeSection(v)
 		}
-		r := wire.NewReader(s.Value)
-		t := r.Next()
-		switch {
-		case s.Kind == SectionData:
-			b.Data = append(b.Data, r.Binary())
-			continue
-		case s.Kind == SectionFooter:
-			continue
-		case !whole && !slices.Contains(types, t) && !slices.Contains(types, wire.None):
-			if s.Kind == SectionAMQPSequence {
-				b.Sequences = [][]any{nil}
-			} else {
-				b.Value = typeOf(s.Value)
-			}
-			continue
-		}
-		v := readAny(&r, 0)
-		if e := r.Err(); e != nil {
-			return Body{}, wireError("body", s.Offset+len(s.Bytes)-len(s.Value), e)
-		}
-		switch {
-		case s.Kind == SectionAMQPSequence:
-			b.Sequences = append(b.Sequences, v.([]any))
-		case v == nil:
-			b.Value = amqp.Null{}
-		default:
-			b.Value = v
-		}
+		return typeOf(v), nil
+	})
+	if err != nil {
+		return Body{}, err
 	}
 	if b.Annotation, err = m.kindAnnotation(); err == nil {
 		b.ContentType, err = m.kindContentType(b.Annotation, b.form())
