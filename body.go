@@ -232,10 +232,15 @@ func (b Body) contradicts() error {
 
 // expect returns an error if the message has another kind.
 func (b Body) expect(kind MessageKind) error {
-	if k := b.Kind(); k != kind {
-		return b.wrongKind("got " + k.String() + ", want " + kind.String())
+	k := b.Kind()
+	if k == kind {
+		return nil
 	}
-	return nil
+	why := "got " + k.String() + ", want " + kind.String()
+	if k == ObjectMessage && (kind == MapMessage || kind == StreamMessage) {
+		why += ": read it with Object" // as OpenWire's maps and streams, which ActiveMQ Classic does not annotate
+	}
+	return b.wrongKind(why)
 }
 
 // String describes the sections.

@@ -347,13 +347,17 @@ func (m *RawMessage) number(f PropertiesField) (n number, err error) {
 func (m *RawMessage) text(f PropertiesField) (b []byte, ok bool, err error) {
 	var r wire.Reader
 	if ok = m.seek(&r, f); ok {
-		if r.Next() == wire.Symbol {
-			b = r.Symbol()
-		} else {
-			b = r.String()
-		}
+		b = readText(&r)
 	}
 	return b, ok, m.checkField(&r, f)
+}
+
+// readText reads a string or a symbol, which go-amqp does not tell apart.
+func readText(r *wire.Reader) []byte {
+	if r.Next() == wire.Symbol {
+		return r.Symbol()
+	}
+	return r.String()
 }
 
 // binary returns a binary field of the properties.
@@ -404,7 +408,7 @@ func (m *RawMessage) DeliveryAnnotation(name string) (RawValue, error) {
 }
 
 // ApplicationProperty returns an application property, like [RawMessage.Annotation]. Keys are
-// strings [amqp 3.2.5]; a key of another type is an error.
+// strings [amqp 3.2.5] or symbols; a key of another type is an error.
 func (m *RawMessage) ApplicationProperty(name string) (RawValue, error) {
 	return m.find(m.ApplicationProperties, wire.String, name, true)
 }
@@ -442,8 +446,8 @@ func seekKey(r *wire.Reader, outer wire.Outer, n int, name string) bool {
 	return false
 }
 
-// seekString is seekSymbol for keys that are strings. Where it is strict, a key of another type
-// is an error.
+// seekString is seekSymbol for keys that are strings or symbols. Where it is strict, a key of
+// another type is an error.
 func seekString(r *wire.Reader, section []byte, name string, strict bool) bool {
 	if section == nil {
 		return false
@@ -454,7 +458,7 @@ func seekString(r *wire.Reader, section []byte, name string, strict bool) bool {
 	for range n {
 		at := r.Offset()
 		found := r.Next()
-		key, isKey := RawValue(r.Value()).text(wire.String)
+		key, isKey := RawValue(r.Value()).text(found)
 		switch {
 		case isKey || !strict:
 		case found == wire.String:

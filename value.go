@@ -279,7 +279,7 @@ func (m *RawMessage) applicationProperties(yield func(string, Value) bool) {
 	readSection(&r)
 	outer, n := r.Map()
 	for range n {
-		name, v := r.String(), RawValue(r.Value()) // [amqp 3.2.5]
+		name, v := readText(&r), RawValue(r.Value())
 		if r.Err() != nil {
 			break
 		}
