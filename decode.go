@@ -106,6 +106,16 @@ func uuidScalar(u [16]byte) scalar {
 // scalar decodes v. It allocates only for errors: malformed values and trailing data.
 func (v RawValue) scalar() (s scalar, err error) {
 	r := wire.NewReader(v)
+	s.read(&r)
+	r.Done()
+	if e := r.Err(); e != nil {
+		return scalar{}, e.Err
+	}
+	return s, nil
+}
+
+// read reads a value of any type into s, which must be zero.
+func (s *scalar) read(r *wire.Reader) {
 	switch s.typ = r.Next(); s.typ {
 	case wire.Boolean:
 		s.bits = bit(r.Boolean())
@@ -134,7 +144,7 @@ func (v RawValue) scalar() (s scalar, err error) {
 	case wire.Timestamp:
 		s.bits = uint64(r.Timestamp())
 	case wire.UUID:
-		s = uuidScalar(r.UUID())
+		*s = uuidScalar(r.UUID())
 	case wire.String:
 		s.data = r.String()
 	case wire.Symbol:
@@ -146,11 +156,6 @@ func (v RawValue) scalar() (s scalar, err error) {
 	default:
 		r.Skip()
 	}
-	r.Done()
-	if e := r.Err(); e != nil {
-		return scalar{}, e.Err
-	}
-	return s, nil
 }
 
 // isText reports whether JMS reads the value as a string.
@@ -281,7 +286,8 @@ func readAny(r *wire.Reader, depth int) any {
 		r.Leave(outer)
 		return list
 	case wire.Map:
-		return readAnyMap(r, depth)
+		outer, n := r.Map()
+		return readPairs(r, outer, n, depth)
 	case wire.Array:
 		return readAnyArray(r, depth)
 	case wire.Described:
@@ -323,8 +329,8 @@ func readDescribed(r *wire.Reader, depth int) any {
 	return v
 }
 
-func readAnyMap(r *wire.Reader, depth int) any {
-	outer, n := r.Map()
+// readPairs reads and leaves an entered map of n pairs.
+func readPairs(r *wire.Reader, outer wire.Outer, n, depth int) any {
 	byName := map[string]any{}
 	var byAny map[any]any // replaces the map after a key that is not a string
 	for range n {
@@ -410,14 +416,15 @@ func readAnyArray(r *wire.Reader, depth int) any {
 	case wire.Symbol:
 		v = elements(&array, constructor, n, func(r *wire.Reader) amqp.Symbol { return amqp.Symbol(r.Symbol()) })
 	case wire.Binary:
-		v = elements(&array, constructor, n, (*wire.Reader).Binary)
+		v = inPlace(&array, n, func() []byte { return array.ElementData(constructor[0]) })
 	case wire.Timestamp:
 		v = elements(&array, constructor, n, func(r *wire.Reader) time.Time { return time.UnixMilli(r.Timestamp()).UTC() })
 	case wire.UUID:
 		v = elements(&array, constructor, n, func(r *wire.Reader) amqp.UUID { return amqp.UUID(r.UUID()) })
 	case wire.Map:
-		v = elements(&array, constructor, n, func(r *wire.Reader) map[any]any {
-			m := readAnyMap(r, depth+1)
+		v = inPlace(&array, n, func() map[any]any {
+			outer, pairs := array.MapElement(constructor[0])
+			m := readPairs(&array, outer, pairs, depth+1)
 			if named, ok := m.(map[string]any); ok {
 				return withAnyKeys(named)
 			}
@@ -432,20 +439,27 @@ func readAnyArray(r *wire.Reader, depth int) any {
 	return v
 }
 
-// elements reads n elements of an entered array.
-func elements[T any](r *wire.Reader, constructor []byte, n int, read func(*wire.Reader) T) []T {
+// inPlace reads n elements of an entered array, each by a call of read.
+func inPlace[T any](r *wire.Reader, n int, read func() T) []T {
 	v := []T{}
-	for range n {
+	for ; n > 0 && r.Err() == nil; n-- {
+		v = append(v, read())
+	}
+	return v
+}
+
+// elements is inPlace for scalars, which it reads from a copy that has their format code.
+func elements[T any](r *wire.Reader, constructor []byte, n int, read func(*wire.Reader) T) []T {
+	var e wire.Reader
+	return inPlace(r, n, func() T {
 		at := r.Offset()
-		e := r.Element(constructor)
+		e = r.Element(constructor)
 		x := read(&e)
 		if e.Done(); e.Err() != nil {
 			r.Fail(at, e.Err().Err)
-			return nil
 		}
-		v = append(v, x)
-	}
-	return v
+		return x
+	})
 }
 
 // A Described is a value of a described type [amqp 1.1.2], such as .NET's DateTimeOffset, a long
