@@ -282,7 +282,7 @@ func (b Body) TextFunc(decode func(charset string, data []byte) (string, error))
 		return b.decode(decode)
 	case formValue:
 		if text, ok := textFrom(b.Value); ok { // or a symbol
-			if err := checkText("text", text); err != nil {
+			if err := concealed(checkText("text", text)); err != nil {
 				return Opt[string]{}, err
 			}
 			return Some(text), nil
@@ -309,7 +309,7 @@ func (b Body) decode(other func(charset string, data []byte) (string, error)) (O
 	if err != nil {
 		return Opt[string]{}, &ValueError{What: "charset", Value: quote(name), Err: err}
 	}
-	if err := checkText("text", text); err != nil {
+	if err := concealed(checkText("text", text)); err != nil {
 		return Opt[string]{}, err
 	}
 	return Some(text), nil
@@ -499,7 +499,7 @@ func notNil[T ~[]E, E any](s T) T {
 // TextBody returns the body of a TextMessage, an amqp-value string. Invalid UTF-8 is an error, a
 // *[ValueError].
 func TextBody(text string) (Body, error) {
-	if err := checkText("text", text); err != nil {
+	if err := concealed(checkText("text", text)); err != nil {
 		return Body{}, err
 	}
 	return Body{Annotation: int8(TextMessage), Value: text}, nil
@@ -508,7 +508,7 @@ func TextBody(text string) (Body, error) {
 // TextDataBody returns the body of a TextMessage as a data section, for receivers that read only
 // data. Invalid UTF-8 is an error, a *[ValueError].
 func TextDataBody(text string) (Body, error) {
-	if err := checkText("text", text); err != nil {
+	if err := concealed(checkText("text", text)); err != nil {
 		return Body{}, err
 	}
 	return Body{Annotation: int8(TextMessage), ContentType: contentText, Data: [][]byte{[]byte(text)}}, nil
@@ -540,10 +540,10 @@ func MapBody(m map[string]any) (Body, error) {
 		if name == "" {
 			return Body{}, &ValueError{What: "key of a map", Value: quote(name), Err: errors.New("empty")} // [jms MapMessage]
 		}
-		if err := checkText("key of a map", name); err != nil {
+		if err := concealed(checkText("key of a map", name)); err != nil {
 			return Body{}, err
 		}
-		if err := checkBodyValue("value of "+quote(name), m[name]); err != nil {
+		if err := checkBodyValue("value of a map", m[name]); err != nil {
 			return Body{}, err
 		}
 	}
@@ -623,7 +623,8 @@ const (
 // unwritable returns an error for a value that go-amqp cannot write.
 func unwritable(what string, f *goamqp.Fault) error {
 	e := &ValueError{What: what, Err: f.Err}
-	if f.Under != "" {
+	inBody := what == "object" || what == SectionAMQPValue.String() || what == SectionAMQPSequence.String()
+	if f.Under != "" && !inBody {
 		e.What += " " + quote(f.Under)
 	}
 	text, isText := f.Value.(string)
@@ -631,6 +632,10 @@ func unwritable(what string, f *goamqp.Fault) error {
 		text, isText = string(symbol), true
 	}
 	switch {
+	case f.IsKey && inBody:
+		e.What, e.Value = "key of the "+e.What, amqpTypeName(f.Value)
+	case isText && inBody:
+		e.Value = notShown
 	case f.IsKey:
 		e.What, e.Value = "key of the "+e.What, fmt.Sprintf("%s %v", amqpTypeName(f.Value), f.Value)
 	case f.Value == nil:
@@ -652,7 +657,7 @@ func checkBodyValue(what string, v any) error {
 	if _, ok := v.([]byte); ok {
 		return nil
 	}
-	return checkJMS(what, v, bodyTypes)
+	return concealed(checkJMS(what, v, bodyTypes))
 }
 
 func checkJMS(what string, v any, types string) error {
@@ -794,7 +799,7 @@ var errUnknownCharset = errors.New("want " + charset.Supported + "; Body.TextFun
 
 // invalidText returns an error for text that is invalid in its charset.
 func invalidText(cs charset.Charset, text []byte) error {
-	return &ValueError{What: "text", Value: quote(text), Err: errors.New("not valid " + cs.String())}
+	return &ValueError{What: "text", Value: "of length " + strconv.Itoa(len(text)), Err: errors.New("not valid " + cs.String())}
 }
 
 // encodesNothing reports whether a content-encoding does not change data: it is a no-op, or a

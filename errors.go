@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/amqpjms/amqpjms/internal/wire"
@@ -72,7 +73,8 @@ func wireError(in string, base int, err *wire.Error) error {
 	return &WireError{In: in, Offset: base + err.Offset, Err: err.Err}
 }
 
-// A ValueError reports a value that JMS or AMQP does not allow.
+// A ValueError reports a value that JMS or AMQP does not allow. It never quotes the content of a
+// body.
 type ValueError struct {
 	What  string // "id", "time to live", …
 	Value string // formatted; strings are quoted, and truncated to 64 bytes
@@ -97,6 +99,17 @@ func quote[T string | []byte](s T) string {
 		return strconv.Quote(string(s))
 	}
 	return strconv.Quote(string(s[:most])) + "… (" + strconv.Itoa(len(s)) + " bytes)"
+}
+
+// notShown stands in errors for the content of a body, which must stay out of logs.
+const notShown = "(not shown)"
+
+// concealed returns an error about a body without the text or time that it quotes.
+func concealed(err error) error {
+	if e, ok := err.(*ValueError); ok && (strings.HasPrefix(e.Value, `"`) || e.Err == errOverflow) {
+		return &ValueError{What: e.What, Value: notShown, Err: e.Err}
+	}
+	return err
 }
 
 var (

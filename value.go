@@ -27,16 +27,20 @@ type Value struct {
 	exists bool
 }
 
+// anyValue is what errors call a Value of unknown origin.
+const anyValue = "value"
+
 // ValueOf returns a Value for v: a value that go-amqp decodes, a uuid.UUID, a [RawValue] or a Value.
-// nil is a null, and a nil RawValue is an absent value. Errors contain name.
+// nil is a null, and a nil RawValue is an absent value. Errors contain name, but not v, which may be
+// part of a body.
 func ValueOf(name string, v any) Value {
 	switch v := v.(type) {
 	case RawValue:
-		return rawValueOf("value", name, v)
+		return rawValueOf(anyValue, name, v)
 	case Value:
 		return v
 	}
-	return Value{what: "value", name: name, s: scalarFrom(v), raw: v, exists: true}
+	return Value{what: anyValue, name: name, s: scalarFrom(v), raw: v, exists: true}
 }
 
 // rawValueOf returns an encoded value, absent if nil.
@@ -119,6 +123,14 @@ func (v Value) wrong(value, why string) error {
 	return &ValueError{What: v.label(), Value: value, Err: errors.New(why)}
 }
 
+// content returns the formatted value for an error, or only its type if it may be part of a body.
+func (v Value) content(formatted string) string {
+	if v.what == anyValue {
+		return v.Type()
+	}
+	return formatted
+}
+
 func (v Value) label() string { return v.what + " " + quote(v.name) }
 
 // Bool reads the value as boolean.
@@ -166,11 +178,11 @@ func (v Value) integer(bits int, as string) (int64, error) {
 		s := v.s.string()
 		n, err := strconv.ParseInt(s, 10, bits)
 		if err != nil {
-			return 0, v.wrong(quote(s), "cannot be read as "+as)
+			return 0, v.wrong(v.content(quote(s)), "cannot be read as "+as)
 		}
 		return n, nil
 	case v.s.typ == wire.Ulong && width == 0:
-		return 0, v.wrong("ulong "+strconv.FormatUint(v.s.bits, 10), "above 2^63-1")
+		return 0, v.wrong(v.content("ulong "+strconv.FormatUint(v.s.bits, 10)), "above 2^63-1")
 	}
 	return 0, v.fail(as)
 }
@@ -199,7 +211,7 @@ func (v Value) parseFloat(bits int, as string) (float64, error) {
 	s := v.s.string()
 	f, ok := java.ParseFloat(s, bits)
 	if !ok {
-		return 0, v.wrong(quote(s), "cannot be read as "+as)
+		return 0, v.wrong(v.content(quote(s)), "cannot be read as "+as)
 	}
 	return f, nil
 }
@@ -210,10 +222,8 @@ func (v Value) Text() (Opt[string], error) {
 	switch {
 	case v.s.isText():
 		text := v.s.string()
-		if v.wire == nil { // the reader has checked encoded text
-			if err := checkText(v.label(), text); err != nil {
-				return Opt[string]{}, err
-			}
+		if v.wire == nil && !isText(text) { // the reader has checked encoded text
+			return Opt[string]{}, &ValueError{What: v.label(), Value: v.content(quote(text)), Err: errNotUTF8}
 		}
 		return Some(text), nil
 	case v.s.typ == wire.Boolean:
