@@ -798,8 +798,8 @@ func (c contentType) charset(encoding string) (cs charset.Charset, name string, 
 var errUnknownCharset = errors.New("want " + charset.Supported + "; Body.TextFunc decodes others")
 
 // invalidText returns an error for text that is invalid in its charset.
-func invalidText(cs charset.Charset, text []byte) error {
-	return &ValueError{What: "text", Value: "of length " + strconv.Itoa(len(text)), Err: errors.New("not valid " + cs.String())}
+func invalidText(cs charset.Charset, _ []byte) error {
+	return &ValueError{What: "text", Value: notShown, Err: errors.New("not valid " + cs.String())}
 }
 
 // encodesNothing reports whether a content-encoding does not change data: it is a no-op, or a

@@ -171,15 +171,15 @@ func TestBodyText(t *testing.T) {
 		{"duplicate charset by alias", data("text/plain; charset=latin1; charset=ISO-8859-1", "\xe9"), Some("\u00e9"), ""},
 		{"character across sections", Body{ContentType: "text/plain", Data: [][]byte{{0xc3}, {0xa9}}}, Some("\u00e9"), ""},
 
-		{"not UTF-8", Body{Value: "a\xff"}, Opt[string]{}, `text "a\xff": not valid UTF-8`},
-		{"not UTF-8", data("", "a\xff"), Opt[string]{}, `text "a\xff": not valid UTF-8`},
-		{"surrogate in UTF-8", data("", "\xed\xa0\x80"), Opt[string]{}, `text "\xed\xa0\x80": not valid UTF-8`},
-		{"not US-ASCII", data("text/plain; charset=us-ascii", "h\xe9"), Opt[string]{}, `text "h\xe9": not valid US-ASCII`},
-		{"not US-ASCII", data("text/plain; charset=us-ascii", "\x80"), Opt[string]{}, `text "\x80": not valid US-ASCII`},
-		{"odd number of bytes", data("text/plain; charset=utf-16", "\x00h\x00"), Opt[string]{}, `text "\x00h\x00": not valid UTF-16`},
-		{"high surrogate alone", data("text/plain; charset=utf-16le", "\x3d\xd8"), Opt[string]{}, `text "=\xd8": not valid UTF-16LE`},
-		{"high surrogate before a letter", data("text/plain; charset=utf-16be", "\xd8\x3d\x00a"), Opt[string]{}, `text "\xd8=\x00a": not valid UTF-16BE`},
-		{"low surrogate first", data("text/plain; charset=utf-16be", "\xde\x00\xd8\x3d"), Opt[string]{}, `text "\xde\x00\xd8=": not valid UTF-16BE`},
+		{"not UTF-8", Body{Value: "a\xff"}, Opt[string]{}, `text (not shown): not valid UTF-8`},
+		{"not UTF-8", data("", "a\xff"), Opt[string]{}, `text (not shown): not valid UTF-8`},
+		{"surrogate in UTF-8", data("", "\xed\xa0\x80"), Opt[string]{}, `text (not shown): not valid UTF-8`},
+		{"not US-ASCII", data("text/plain; charset=us-ascii", "h\xe9"), Opt[string]{}, `text (not shown): not valid US-ASCII`},
+		{"not US-ASCII", data("text/plain; charset=us-ascii", "\x80"), Opt[string]{}, `text (not shown): not valid US-ASCII`},
+		{"odd number of bytes", data("text/plain; charset=utf-16", "\x00h\x00"), Opt[string]{}, `text (not shown): not valid UTF-16`},
+		{"high surrogate alone", data("text/plain; charset=utf-16le", "\x3d\xd8"), Opt[string]{}, `text (not shown): not valid UTF-16LE`},
+		{"high surrogate before a letter", data("text/plain; charset=utf-16be", "\xd8\x3d\x00a"), Opt[string]{}, `text (not shown): not valid UTF-16BE`},
+		{"low surrogate first", data("text/plain; charset=utf-16be", "\xde\x00\xd8\x3d"), Opt[string]{}, `text (not shown): not valid UTF-16BE`},
 		{"unknown charset", data("text/plain; charset=koi8-r", "a"), Opt[string]{}, `charset "koi8-r": want UTF-8, US-ASCII, ISO-8859-1, ISO-8859-15, windows-1252 or UTF-16; Body.TextFunc decodes others`},
 		{"invalid parameters", data("text/plain; charset", "a"), Opt[string]{}, `content-type "text/plain; charset": mime: invalid media parameter`},
 		{"invalid parameters and a charset", data("text/plain; charset=;charset=utf-8", "a"), Opt[string]{}, `content-type "text/plain; charset=;charset=utf-8": mime: invalid media parameter`},
@@ -292,7 +292,7 @@ func TestPayload(t *testing.T) {
 		{JavaObjectBody(JavaObject{1}), []byte{1}, ""},
 		{Body{ContentType: "text/plain", Data: [][]byte{{'a'}, []byte("\u00e9")}}, []byte("a\u00e9"), ""},
 		{Body{Annotation: int8(TextMessage), Data: [][]byte{nil}}, []byte{}, ""},
-		{Body{Value: "a\xff"}, nil, `text "a\xff": not valid UTF-8`},
+		{Body{Value: "a\xff"}, nil, `text (not shown): not valid UTF-8`},
 		// Payload returns the bytes of unreadable text.
 		{Body{ContentType: "text/plain", Data: [][]byte{{'a', 0xff}}}, []byte("a\xff"), ""},
 		{Body{ContentType: "text/plain; charset=us-ascii", Data: [][]byte{{0xff}}}, []byte{0xff}, ""},
@@ -491,7 +491,7 @@ func TestMakeBodies(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, Some("ab000000-0000-0000-0000-000000000000"), text)
 	_, err = ValueOf("u", uuid.UUID{}).Long()
-	wantValueError(t, err, `amqpjms: value "u" "00000000-0000-0000-0000-000000000000": cannot be read as long`)
+	wantValueError(t, err, `amqpjms: value "u" uuid: cannot be read as long`)
 	b, err = ObjectBody(JavaObject{1})
 	require.NoError(t, err)
 	require.Equal(t, JavaObjectBody(JavaObject{1}), b)
@@ -545,28 +545,28 @@ func TestMakeBodies(t *testing.T) {
 		err  func() (Body, error)
 		want string
 	}{
-		{"a text", func() (Body, error) { return TextBody("a\xff") }, `text "a\xff": not valid UTF-8`},
-		{"a text", func() (Body, error) { return TextDataBody("a\xff") }, `text "a\xff": not valid UTF-8`},
+		{"a text", func() (Body, error) { return TextBody("a\xff") }, `text (not shown): not valid UTF-8`},
+		{"a text", func() (Body, error) { return TextDataBody("a\xff") }, `text (not shown): not valid UTF-8`},
 		{"a map", func() (Body, error) { return MapBody(map[string]any{"a": 1}) },
-			`value of "a" of type int: want []byte, bool, int8, int16, int32, int64, float32, float64, string or nil`},
+			`value of a map of type int: want []byte, bool, int8, int16, int32, int64, float32, float64, string or nil`},
 		{"a map", func() (Body, error) { return MapBody(map[string]any{"": nil}) }, `key of a map "": empty`},
-		{"a map", func() (Body, error) { return MapBody(map[string]any{"\xff": nil}) }, `key of a map "\xff": not valid UTF-8`},
-		{"a map", func() (Body, error) { return MapBody(map[string]any{"a": "\xff"}) }, `value of "a" "\xff": not valid UTF-8`},
+		{"a map", func() (Body, error) { return MapBody(map[string]any{"\xff": nil}) }, `key of a map (not shown): not valid UTF-8`},
+		{"a map", func() (Body, error) { return MapBody(map[string]any{"a": "\xff"}) }, `value of a map (not shown): not valid UTF-8`},
 		{"a map", func() (Body, error) { return MapBody(map[string]any{"b": uint8(1), "a": []any{}}) },
-			`value of "a" of type []interface {}: want []byte, bool, int8, int16, int32, int64, float32, float64, string or nil`},
+			`value of a map of type []interface {}: want []byte, bool, int8, int16, int32, int64, float32, float64, string or nil`},
 		{"a stream", func() (Body, error) { return StreamBody([]any{nil, time.UnixMilli(0)}) },
 			`value 1 of a stream of type time.Time: want []byte, bool, int8, int16, int32, int64, float32, float64, string or nil`},
 		{"object", func() (Body, error) { return ObjectBody(1) }, `object of type int: not an AMQP type`},
 		{"object", func() (Body, error) { return ObjectBody([]any{map[string]any{"a": uint(1)}}) }, `object of type uint: not an AMQP type`},
 		{"object", func() (Body, error) { return ObjectBody(map[any]any{1: ""}) }, `object of type int: not an AMQP type`},
-		{"object", func() (Body, error) { return ObjectBody([]string{"a", "\xff"}) }, `object "\xff": not valid UTF-8`},
-		{"object", func() (Body, error) { return ObjectBody(amqp.Symbol("a\x80")) }, `object "a\x80": not ASCII`},
-		{"object", func() (Body, error) { return ObjectBody([]amqp.Symbol{"\x7f", "\x80"}) }, `object "\x80": not ASCII`},
+		{"object", func() (Body, error) { return ObjectBody([]string{"a", "\xff"}) }, `object (not shown): not valid UTF-8`},
+		{"object", func() (Body, error) { return ObjectBody(amqp.Symbol("a\x80")) }, `object (not shown): not ASCII`},
+		{"object", func() (Body, error) { return ObjectBody([]amqp.Symbol{"\x7f", "\x80"}) }, `object (not shown): not ASCII`},
 		{"object", func() (Body, error) { return ObjectBody([]any{"a", 1}) }, `object of type int: not an AMQP type`},
 		{"object", func() (Body, error) { return ObjectBody([]map[any]any{{"a": ""}, {"a": 1}}) }, `object of type int: not an AMQP type`},
-		{"object", func() (Body, error) { return ObjectBody(map[string]any{"\xff": ""}) }, `object "\xff": not valid UTF-8`},
-		{"object", func() (Body, error) { return ObjectBody(many) }, `object "bad" of type int: not an AMQP type`},
-		{"object", func() (Body, error) { return ObjectBody(anyKeys) }, `object "bad" of type int: not an AMQP type`},
+		{"object", func() (Body, error) { return ObjectBody(map[string]any{"\xff": ""}) }, `object (not shown): not valid UTF-8`},
+		{"object", func() (Body, error) { return ObjectBody(many) }, `object of type int: not an AMQP type`},
+		{"object", func() (Body, error) { return ObjectBody(anyKeys) }, `object of type int: not an AMQP type`},
 		{"object", func() (Body, error) { return ObjectBody([]map[any]any{{"a": 1}}) }, `object of type int: not an AMQP type`},
 		{"object", func() (Body, error) { return ObjectBody([]any{uuid.UUID{1}}) }, `object of type uuid.UUID: not an AMQP type`},
 		{"object", func() (Body, error) { return ObjectBody(struct{}{}) }, `object of type struct {}: not an AMQP type`},
@@ -712,7 +712,7 @@ func TestContentEncoding(t *testing.T) {
 		{"charset as content-encoding", plain, "UTF-16LE", "h\x00", "h", ""},
 		{"charset of the content-type wins", latin1, "UTF-8", "h\xe9", "h\u00e9", ""},
 		{"charset of the content-type wins", "text/plain; charset=utf-8", "iso-8859-1", "h\u00e9", "h\u00e9", ""},
-		{"invalid in the charset", plain, "us-ascii", "h\xe9", "", `text "h\xe9": not valid US-ASCII`},
+		{"invalid in the charset", plain, "us-ascii", "h\xe9", "", `text (not shown): not valid US-ASCII`},
 		{"gzip", plain, "gzip", "\x1f\x8b", "", `body data: unsupported content-encoding "gzip": decompress what Payload returns`},
 		{"deflate", plain, "deflate", "x", "", `body data: unsupported content-encoding "deflate": decompress what Payload returns`},
 		{"unknown", plain, "acme", "x", "", `body data: unsupported content-encoding "acme": decompress what Payload returns`},
@@ -726,7 +726,7 @@ func TestContentEncoding(t *testing.T) {
 		{"Java's names of charsets", `text/plain; charset="ISO_8859-1:1987"`, "", "\xe9", "\u00e9", ""},
 		{"Java's names of charsets", "text/plain; charset=UTF8", "", "\u00e9", "\u00e9", ""},
 		{"Java's names of charsets", "text/plain; charset=UnicodeBig", "", "\x00h", "h", ""},
-		{"byte undefined in windows-1252", "text/plain; charset=windows-1252", "", "\x81", "", `text "\x81": not valid windows-1252`},
+		{"byte undefined in windows-1252", "text/plain; charset=windows-1252", "", "\x81", "", `text (not shown): not valid windows-1252`},
 	} {
 		b := body(row.contentType, row.encoding, row.data)
 		require.Equal(t, TextMessage, b.Kind(), row.rule)
@@ -795,11 +795,11 @@ func TestTextFunc(t *testing.T) {
 	}{
 		{"unknown charset", Body{ContentType: "text/plain; charset=KOI8-R", Data: [][]byte{{0xc1}}}, Some("\u0430"), "KOI8-R", ""},
 		{"known charset", Body{ContentType: "text/plain; charset=l1", Data: [][]byte{{0xc1}}}, Some("\u00c1"), "", ""},
-		{"none", Body{ContentType: "text/plain", Data: [][]byte{{0xc1}}}, Opt[string]{}, "", `text "\xc1": not valid UTF-8`},
+		{"none", Body{ContentType: "text/plain", Data: [][]byte{{0xc1}}}, Opt[string]{}, "", `text (not shown): not valid UTF-8`},
 		{"a string", Body{Value: "a"}, Some("a"), "", ""},
 		{"null", Body{Value: amqp.Null{}}, Opt[string]{}, "", ""},
 		{"function's error", Body{ContentType: "text/plain; charset=koi8-r", Data: [][]byte{{1}}}, Opt[string]{}, "koi8-r", `charset "koi8-r": no KOI8-R`},
-		{"function returns invalid UTF-8", Body{ContentType: "text/plain; charset=koi8-r", Data: [][]byte{[]byte("wrong")}}, Opt[string]{}, "koi8-r", `text "\xff": not valid UTF-8`},
+		{"function returns invalid UTF-8", Body{ContentType: "text/plain; charset=koi8-r", Data: [][]byte{[]byte("wrong")}}, Opt[string]{}, "koi8-r", `text (not shown): not valid UTF-8`},
 		{"compressed", Body{ContentType: "text/plain; charset=koi8-r", ContentEncoding: "gzip", Data: [][]byte{{0xc1}}}, Opt[string]{}, "",
 			`body data: unsupported content-encoding "gzip": decompress what Payload returns`},
 		{"invalid parameters", Body{ContentType: "text/plain; charset", Data: [][]byte{{0xc1}}}, Opt[string]{}, "",

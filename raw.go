@@ -161,7 +161,7 @@ type RawMessage struct {
 	msg        []byte
 	first, end int    // offsets in msg of the fields of the properties
 	count      int    // number of these fields
-	parses     uint64 // calls of Parse, by which a View knows that what it has cached is stale
+	parses     uint64 // successful calls of Parse; see parseMark
 }
 
 // Parse splits msg into its sections. It reads each section before the body once, and never the
@@ -213,7 +213,7 @@ func (m *RawMessage) Parse(msg []byte) error {
 		in = 0
 	}
 	if err := r.Err(); err != nil {
-		*m = RawMessage{parses: m.parses}
+		*m = RawMessage{parses: parses - 1}
 		if in == 0 {
 			return wireError("message", 0, err)
 		}

@@ -172,7 +172,7 @@ func (s Selector) evaluate(v View) (selector.Truth, int) {
 		})
 	}
 	var scratch *[]byte
-	t, broken := s.parsed.expr.Eval(&v.at.values, func(n int) selector.Value {
+	t, broken := s.parsed.expr.Eval(v.cache(), func(n int) selector.Value {
 		switch field := s.parsed.expr.Names()[n].Field; field {
 		case selector.Property:
 			if v.raw.ApplicationProperties == nil {

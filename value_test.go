@@ -128,9 +128,10 @@ func TestValue(t *testing.T) {
 		v    Value
 		want string
 	}{
-		{ValueOf("p", big), `value "p" ulong 18446744073709551615: above 2^63-1`},
+		{ValueOf("p", big), `value "p" ulong: above 2^63-1`},
 		{ValueOf("p", int64(1)), `value "p" long: cannot be read as int`},
-		{ValueOf("p", "x"), `value "p" "x": cannot be read as int`},
+		{ValueOf("p", "x"), `value "p" string: cannot be read as int`},
+		{applicationProperty("p", "x", true), `property "p" "x": cannot be read as int`},
 		{ValueOf("p", nil), `value "p" null: cannot be read as int`},
 		{Value{what: "property", name: "p"}, `property "p" absent: cannot be read as int`},
 	} {
@@ -150,12 +151,12 @@ func TestValue(t *testing.T) {
 	} {
 		wantValueError(t, read(ValueOf("p", []any{})), `amqpjms: value "p" list: cannot be read as `+as)
 		if as != "boolean" && as != "string" && as != "bytes" {
-			wantValueError(t, read(ValueOf("p", "x")), `amqpjms: value "p" "x": cannot be read as `+as)
+			wantValueError(t, read(ValueOf("p", "x")), `amqpjms: value "p" string: cannot be read as `+as)
 		}
 	}
 
 	_, err := ValueOf("p", "a\xff").Text()
-	wantValueError(t, err, `amqpjms: value "p" "a\xff": not valid UTF-8`)
+	wantValueError(t, err, `amqpjms: value "p" string: not valid UTF-8`)
 }
 
 // Errors name the AMQP type that go-amqp encodes a value as.
@@ -191,10 +192,10 @@ func TestNotWritten(t *testing.T) {
 		value any
 		err   string // "" if valid
 	}{
-		{"invalid UTF-8", "a\xff", `"a\xff": not valid UTF-8`},
-		{"invalid UTF-8", []any{map[string]any{"k": "\xff"}}, `"\xff": not valid UTF-8`},
-		{"invalid UTF-8", []any{map[string]any{"\xff": "k"}}, `"\xff": not valid UTF-8`},
-		{"invalid UTF-8", []any{Described{"d", "\xff"}}, `"\xff": not valid UTF-8`},
+		{"invalid UTF-8", "a\xff", `(not shown): not valid UTF-8`},
+		{"invalid UTF-8", []any{map[string]any{"k": "\xff"}}, `(not shown): not valid UTF-8`},
+		{"invalid UTF-8", []any{map[string]any{"\xff": "k"}}, `(not shown): not valid UTF-8`},
+		{"invalid UTF-8", []any{Described{"d", "\xff"}}, `(not shown): not valid UTF-8`},
 		{"100 nested lists", nested(100, "s"), ""},
 		{"101 nested lists", nested(101, "s"), "of type []interface {}: nested too deep"},
 		{"an empty list in 99 others", nested(99, []any{}), ""},
@@ -202,8 +203,8 @@ func TestNotWritten(t *testing.T) {
 		{"150 nested lists", nested(150, "s"), "of type []interface {}: nested too deep"},
 		{"unsupported type", uuid.UUID{1}, "of type uuid.UUID: not an AMQP type"},
 		{"unsupported type", []any{struct{}{}}, "of type struct {}: not an AMQP type"},
-		{"symbol not ASCII", []amqp.Symbol{"a", "\x80"}, `"\x80": not ASCII`},
-		{"descriptor not ASCII", Described{amqp.Symbol("\x80"), nil}, `"\x80": not ASCII`},
+		{"symbol not ASCII", []amqp.Symbol{"a", "\x80"}, `(not shown): not ASCII`},
+		{"descriptor not ASCII", Described{amqp.Symbol("\x80"), nil}, `(not shown): not ASCII`},
 	} {
 		m := amqp.Message{Value: row.value}
 		_, forwarded := Forwarder{}.Forward(&m, sentAt())

@@ -169,7 +169,7 @@ func TestViewErrors(t *testing.T) {
 	require.Zero(t, expires)
 	require.Equal(t, TextMessage, must(v.Kind()))
 	_, err = v.Text()
-	wantValueError(t, err, `amqpjms: text "a\xff": not valid UTF-8`)
+	wantValueError(t, err, `amqpjms: text (not shown): not valid UTF-8`)
 	require.Equal(t, DefaultPriority, v.Priority())
 	require.Equal(t, bad, must(v.Body()).Value)
 }
