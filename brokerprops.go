@@ -28,6 +28,8 @@ const (
 	wasUnpacked           // the body is not in the form that Artemis's core client gave it
 	wasRedirected         // a Client sends it on to a destination
 	wasGivenUp            // it is a dead letter
+
+	anySend = wasDelivered | wasScheduled | wasUnpacked // what every send looks for
 )
 
 // A brokerProperty is a name by which a broker skips, drops, delays, routes or decodes a message.
@@ -64,10 +66,10 @@ const startsSchedule = "each send starts the schedule again"
 // outdates reports whether a property is stale in a message with this history.
 func (h history) outdates(p *brokerProperty) bool { return h&p.staleAfter != 0 }
 
-// outdatesProperty is outdates for the name of any application property.
-func (h history) outdatesProperty(name string) bool {
-	for i := range brokerProperties {
-		if p := &brokerProperties[i]; p.name == name {
+// outdatesName is outdates for any name, with brokerProperties or brokerAnnotations.
+func (h history) outdatesName(table []brokerProperty, name string) bool {
+	for i := 0; h != 0 && i < len(table); i++ {
+		if p := &table[i]; p.name == name {
 			return h.outdates(p)
 		}
 	}
@@ -78,7 +80,7 @@ func (h history) outdatesProperty(name string) bool {
 // have, and the others need no history.
 func mayBeStale(has func(name string) bool) bool {
 	for i := range brokerProperties {
-		if p := &brokerProperties[i]; p.staleAfter < wasRedirected && has(p.name) {
+		if p := &brokerProperties[i]; anySend.outdates(p) && has(p.name) {
 			return true
 		}
 	}
@@ -200,9 +202,9 @@ func (m *RawMessage) mentions(name string) bool {
 // history returns the history of a message that is sent with a stamp.
 func (m *Message) history(s *Stamp) history {
 	index := func(name string) int {
-		return slices.IndexFunc(m.Properties, func(p Entry) bool { return p.Name == name })
+		return slices.IndexFunc(m.Properties, func(p Entry) bool { return p.Name == name && !p.absent() })
 	}
-	if !mayBeStale(func(name string) bool { return index(name) >= 0 }) {
+	if !slices.ContainsFunc(m.Properties, func(p Entry) bool { return anySend.outdatesName(brokerProperties[:], p.Name) }) {
 		return 0
 	}
 	return traces{
@@ -231,7 +233,7 @@ func (h history) removeFrom(m *amqp.Message) {
 		}
 	}
 	for _, p := range &brokerAnnotations {
-		if h.outdates(&p) && annotationOf(m, p.name) != nil {
+		if h.outdates(&p) && len(m.Annotations) > 0 {
 			setAnnotation(m, nil, p.name)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/amqpjms/amqpjms/internal/wire"
@@ -44,8 +45,9 @@ type Change struct {
 }
 
 // AppendTo appends a changed copy of m to dst. Unchanged parts keep their encoding, and empty
-// sections are removed. It compares each Entry with each in its section, and reads no other
-// sections. It allocates only to grow dst, which must not overlap m, and for more than 16 entries.
+// sections are removed. Its time is linear in the message and the entries, and it parses only the
+// sections that have entries. It allocates only to grow dst, which must not overlap m, and for more
+// than 16 entries.
 //
 // On error it returns dst unchanged. The error is a *[ValueError] for an invalid name or value, and
 // a *[WireError] for a section that is malformed or becomes too long.
@@ -97,7 +99,10 @@ func (m *RawMessage) appendEntries(dst []byte, kind SectionKind, section []byte,
 	var few [16]bool
 	c := mapChange{kind: kind, entries: entries, done: few[:]}
 	if len(entries) > len(few) {
-		c.done = make([]bool, len(entries))
+		c.done, c.last = make([]bool, len(entries)), make(map[string]int, len(entries))
+		for i := range entries {
+			c.last[strings.Clone(entries[i].Name)] = i // a copy, or every caller's entries would escape to the heap
+		}
 	}
 	start := len(dst)
 	var begin int // start of the map in dst
@@ -138,8 +143,9 @@ func (m *RawMessage) appendEntries(dst []byte, kind SectionKind, section []byte,
 type mapChange struct {
 	kind    SectionKind
 	entries []Entry
-	done    []bool // by entry: it has replaced or removed a value
-	n       int    // pairs in the copy
+	last    map[string]int // index of the last entry by name; nil for few entries
+	done    []bool         // by entry: it has replaced or removed a value
+	n       int            // pairs in the copy
 	changed bool
 }
 
@@ -150,18 +156,18 @@ func (c *mapChange) replace(dst, section []byte, r *wire.Reader) (_ []byte, err 
 	from := r.Offset() // start of the part not yet copied
 	for range pairs {
 		pair := r.Offset()
-		key := readName(r, c.kind)
+		key, valid := readName(r, c.kind)
 		value := r.Offset()
 		r.Skip()
-		i := lastNamed(c.entries, key)
-		if i < 0 {
+		i := lastNamed(c, key)
+		if i < 0 || key == nil {
 			c.n++
 			continue
 		}
 		if r.Err() != nil {
 			break
 		}
-		if removes(c.entries[i].Value) || c.done[i] {
+		if removes(c.entries[i].Value) || c.done[i] || !valid {
 			dst = append(dst, section[from:pair]...)
 			c.changed = true
 		} else {
@@ -173,7 +179,7 @@ func (c *mapChange) replace(dst, section []byte, r *wire.Reader) (_ []byte, err 
 			c.changed = c.changed || !bytes.Equal(dst[at:], section[value:r.Offset()])
 			c.n++
 		}
-		from, c.done[i] = r.Offset(), true
+		from, c.done[i] = r.Offset(), c.done[i] || valid
 	}
 	r.Leave(outer)
 	return append(dst, section[from:]...), nil
@@ -182,7 +188,7 @@ func (c *mapChange) replace(dst, section []byte, r *wire.Reader) (_ []byte, err 
 // add appends the entries that replaced nothing.
 func (c *mapChange) add(dst []byte) (_ []byte, err error) {
 	for i, e := range c.entries {
-		if c.done[i] || removes(e.Value) || lastNamed(c.entries, []byte(e.Name)) != i {
+		if c.done[i] || removes(e.Value) || lastNamed(c, e.Name) != i {
 			continue
 		}
 		if c.kind == SectionApplicationProperties {
@@ -198,13 +204,17 @@ func (c *mapChange) add(dst []byte) (_ []byte, err error) {
 	return dst, nil
 }
 
-// readName reads a key of a section's map. It returns nil if it has the wrong type.
-func readName(r *wire.Reader, kind SectionKind) []byte {
+// readName reads a key of a section's map, or returns nil if it is not a name. A symbol names a
+// property, as in a View, but is not valid [amqp 3.2.5], so a new value gets a new key.
+func readName(r *wire.Reader, kind SectionKind) (name []byte, valid bool) {
 	if kind != SectionApplicationProperties {
-		return r.Name()
+		return r.Name(), true
 	}
-	key, _ := RawValue(r.Value()).text(wire.String)
-	return key
+	key := RawValue(r.Value())
+	if name, valid = key.text(wire.String); !valid {
+		name, _ = key.text(wire.Symbol)
+	}
+	return name, valid
 }
 
 // checkName returns an error for a name that a section cannot have.
@@ -216,9 +226,15 @@ func checkName(kind SectionKind, name string) error {
 }
 
 // lastNamed returns the index of the last entry with a name, or -1.
-func lastNamed(entries []Entry, name []byte) int {
-	for i := len(entries) - 1; i >= 0; i-- {
-		if name != nil && string(name) == entries[i].Name {
+func lastNamed[T string | []byte](c *mapChange, name T) int {
+	if c.last != nil {
+		if i, ok := c.last[string(name)]; ok {
+			return i
+		}
+		return -1
+	}
+	for i := len(c.entries) - 1; i >= 0; i-- {
+		if string(name) == c.entries[i].Name {
 			return i
 		}
 	}

@@ -188,7 +188,7 @@ func TestChange(t *testing.T) {
 		{"ignores keys of other types", Change{Annotations: []Entry{{"x-one", nil}}}, annotated("15", "06", `a1 05 "x-one" 40 80 0000000000000005 40 40 40`),
 			annotated("15", "06", `a1 05 "x-one" 40 80 0000000000000005 40 40 40`)},
 		{"sets properties", Change{ApplicationProperties: []Entry{{"region", "south"}, {"\u00fc", int16(1)}}}, changeProperties + `00 53 74 c1 19 04 a3 06 "region" 40` + changeNorth + changeBody,
-			changeProperties + `00 53 74 c1 20 06 a3 06 "region" 40 a1 06 "region" a1 05 "south" a1 02 c3bc 61 0001` + changeBody},
+			changeProperties + `00 53 74 c1 17 04 a1 06 "region" a1 05 "south" a1 02 c3bc 61 0001` + changeBody},
 		{"removes the last property and its section", Change{ApplicationProperties: []Entry{{"region", nil}}}, all,
 			changeHeader + changeDelivery + annotated("14", "04", both) + changeProperties + changeBody},
 		{"large section", Change{Annotations: []Entry{{"x-one", strings.Repeat("1", 246)}}}, annotated("0a", "02", changeOne) + changeRest,
@@ -439,6 +439,7 @@ func FuzzChange(f *testing.F) {
 		long1 := string(append([]byte{long, 0, 0, 0, byte(len(name))}, name...))
 		for _, pair := range was {
 			switch {
+			case short == 0xa1 && (pair[0] == "\xa3"+short1[1:] || pair[0] == "\xb3"+long1[1:]): // a property named by a symbol
 			case pair[0] != short1 && pair[0] != long1:
 				want = append(want, pair)
 			case !found && len(value) > 0:
@@ -472,4 +473,14 @@ func changedHeader(sections [5][]byte, c Change, was []byte) [5][]byte {
 		sections[0] = was
 	}
 	return sections
+}
+
+// Many entries, which are found by an index, follow the rules of a few. A symbol is a name too.
+func TestChangeManyEntries(t *testing.T) {
+	m := parseRaw(t, encoded(t, `00 53 74 c1 0f 08 a1 01 "a" 41 a3 01 "b" 41 a1 01 "c" 41 43 41`))
+	for _, unused := range []int{0, 100} {
+		entries := append(make([]Entry, unused), Entry{"a", nil}, Entry{"d", true}, Entry{"a", false}, Entry{"b", nil}, Entry{"d", false})
+		require.Equal(t, encoded(t, `00 53 74 c1 0f 08 a1 01 "a" 42 a1 01 "c" 41 43 41 a1 01 "d" 42`),
+			must(Change{ApplicationProperties: entries}.AppendTo(nil, m)), "%d unused entries", unused)
+	}
 }

@@ -2,7 +2,6 @@ package amqpjms
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -24,7 +23,8 @@ type Message struct {
 
 	// Properties are written in this order. For the types of values see [Editor.SetProperties]. A
 	// [Value] or [RawValue], for example from [View.ApplicationProperties], is written as received,
-	// whatever its name and type. Stale properties of brokers are left out; see [Stamp.Apply].
+	// whatever its name and type. An absent one is left out, and so are stale properties of brokers;
+	// see [Stamp.Apply].
 	Properties []Entry
 
 	// More is the number of bytes that the caller appends to the result of Append, to copy a long
@@ -35,6 +35,11 @@ type Message struct {
 	// MessageID, unless it is zero, replaces the id of the stamp. A message that is sent again with the
 	// same id can be recognized as a duplicate.
 	MessageID ID `json:",omitzero"`
+
+	// Annotations are further message annotations, such as x-opt-partition-key, with any AMQP value.
+	// As in a [Change], nil or an absent value means no annotation. The names for the kind of message,
+	// the kinds of destinations and the delay are errors, because other fields decide them.
+	Annotations []Entry `json:",omitzero"`
 }
 
 // NewText returns a TextMessage. Invalid UTF-8 is an error when it is sent.
@@ -73,12 +78,12 @@ func (m *Message) setFields(f *fieldSettings) {
 
 // Append appends an encoded message to dst, ready to be sent. It has the same content as with
 // [Stamp.Apply] and go-amqp, in the smallest encodings and a fixed order. The stamp is from
-// [Producer.Stamp], and the body is the result of [Body.Outgoing]. If the Editor has no Peer, the
-// reply-to is an address of the stamp's.
+// [Producer.Stamp], and the body is the result of [Body.Outgoing]. It suits the peers of both the
+// Editor and the stamp. If the Editor has no Peer, the reply-to is an address of the stamp's.
 //
 // Errors, of type *[ValueError], are those of Apply and of the Editor's setters, and duplicate
-// properties; on error it returns dst unchanged. It allocates to grow dst, and for map bodies,
-// prefixes of reply-to, properties that set fields, and escaped names.
+// names; on error it returns dst unchanged. It allocates to grow dst, and for maps, prefixes of
+// reply-to, properties that set fields, escaped names, and more than 32 names in a section.
 func (e Editor) Append(dst []byte, s Stamp, m *Message) ([]byte, error) {
 	if slices.ContainsFunc(m.Properties, setsField) {
 		fields, err := m.withFields()
@@ -89,27 +94,38 @@ func (e Editor) Append(dst []byte, s Stamp, m *Message) ([]byte, error) {
 		own.setFields(&fields)
 		m = &own
 	}
-	replyTo, err := cmp.Or(e.Peer, s.Peer).Address(m.ReplyTo)
-	if err != nil {
+	replyPeer := &e.Peer
+	if e.Peer == (Peer{}) {
+		replyPeer = &s.Peer
+	}
+	replyTo, err := replyPeer.Address(m.ReplyTo)
+	if err := cmp.Or(err, s.ready(&m.Body), m.check(&s)); err != nil {
 		return dst, err
 	}
-	if err := s.complete(); err != nil {
-		return dst, err
+	body := m.Body.Outgoing(Peer{NoNullBody: e.Peer.NoNullBody || s.Peer.NoNullBody})
+	text, asData := "", e.Peer.TextAsData || s.Peer.TextAsData
+	if asData { // not by Outgoing, which has to copy the text
+		text, asData = body.labelAsData()
 	}
-	if err := m.check(&s); err != nil {
-		return dst, err
-	}
-	body := m.Body.Outgoing(s.Peer)
 	h := s.Header
 	if ttl, ok := m.TTL.Get(); ok {
 		h.TTL = headerTTL(int64(ttl))
 	}
-	b := m.appendAnnotations(h.AppendTo(dst), &s, body.Annotation)
-	b = m.appendFields(b, &s, replyTo, &body)
-	if b, err = e.appendProperties(b, &s, m.Properties, m.history(&s)); err != nil {
+	past := m.history(&s)
+	b, err := m.appendAnnotations(h.AppendTo(dst), &s, body.Annotation, past)
+	if err != nil {
 		return dst, err
 	}
-	if b, err = body.appendSections(b, m.More); err != nil {
+	b = m.appendFields(b, &s, replyTo, &body)
+	if b, err = e.appendProperties(b, &s, m.Properties, past); err != nil {
+		return dst, err
+	}
+	if asData {
+		b, err = appendContent(b, SectionData, wire.Binary, text, m.More)
+	} else {
+		b, err = body.appendSections(b, m.More)
+	}
+	if err != nil {
 		return dst, err
 	}
 	return b, nil
@@ -127,17 +143,20 @@ func (e *Entry) received() bool {
 	return false
 }
 
+// absent reports whether the value is one that a message did not have.
+func (e *Entry) absent() bool { return e.Value != nil && removes(e.Value) }
+
 // withFields returns the fields of m, including those set by properties.
 func (m *Message) withFields() (fieldSettings, error) {
 	fields := m.fields()
-	var seen map[string]bool
-	for i, p := range m.Properties {
+	var seen nameSet
+	for _, p := range m.Properties {
 		if !setsField(p) {
 			continue
 		}
 		f := propertyField(p.Name)
-		if namedTwice(m.Properties[:i], p.Name, &seen) {
-			return fieldSettings{}, setTwice(p.Name)
+		if !seen.add(p.Name) {
+			return fieldSettings{}, setTwice("property", p.Name)
 		}
 		if err := f.set(&fields, p.Value); err != nil {
 			return fieldSettings{}, err
@@ -151,54 +170,68 @@ func (m *Message) check(s *Stamp) error {
 	if ttl := int64(m.TTL.Or(0)); ttl > 0 && ttl < s.DeliveryDelay {
 		return &ValueError{What: "JMS_AMQP_TTL", Value: milliseconds(ttl), Err: fmt.Errorf("shorter than the delivery delay of %s", milliseconds(s.DeliveryDelay))}
 	}
-	for _, text := range [...]struct{ what, value string }{
-		{"type", m.Type.v}, {"group id", m.GroupID.v}, {"reply-to group id", m.ReplyToGroupID.v}, {"user id", s.UserID}, {"to", s.Address},
-	} {
-		if err := checkText(text.what, text.value); err != nil {
-			return err
-		}
-		if err := checkSize(text.what, len(text.value)); err != nil {
-			return err
-		}
-	}
-	if err := checkSymbol(FieldContentType.String(), m.Body.ContentType); err != nil {
-		return err
-	}
-	return checkSymbol(FieldContentEncoding.String(), m.Body.ContentEncoding)
+	return cmp.Or(checkString("type", m.Type.v), checkString("group id", m.GroupID.v), checkString("reply-to group id", m.ReplyToGroupID.v))
 }
 
 // appendAnnotations appends the message annotations. kind is that of the message, or nil.
-func (m *Message) appendAnnotations(b []byte, s *Stamp, kind any) []byte {
+func (m *Message) appendAnnotations(b []byte, s *Stamp, kind any, past history) (_ []byte, err error) {
 	before := len(b)
 	b = wire.AppendDescriptor(b, uint64(SectionMessageAnnotations))
 	start, n := len(b), 0
 	b = wire.Begin(b)
-	byteOf := func(name string, value int8) {
-		b = wire.AppendByte(wire.AppendSymbol(b, name), value)
-		n += 2
-	}
-	if s.Destination.Kind.valid() {
-		byteOf(AnnotationDestination, s.Destination.Kind.Annotation())
-	}
-	if m.ReplyTo.Kind.valid() {
-		byteOf(AnnotationReplyTo, m.ReplyTo.Kind.Annotation())
-	}
-	if kind, ok := kind.(int8); ok {
-		byteOf(AnnotationMessageKind, kind)
-	}
-	if form := s.Peer.Delay; s.DeliveryDelay > 0 && !delayForms[form].property {
-		b = wire.AppendSymbol(b, delayForms[form].name)
-		if value := form.milliseconds(s.DeliveryTime, s.DeliveryDelay); delayForms[form].timestamp {
-			b = wire.AppendTimestamp(b, value)
-		} else {
-			b = wire.AppendLong(b, value)
+	own := func(e numberEntry) {
+		if e.name != "" {
+			b = e.appendValue(wire.AppendSymbol(b, e.name))
+			n += 2
 		}
-		n += 2
+	}
+	destination, delay := s.annotations()
+	own(destination)
+	own(m.ReplyTo.Kind.entry(AnnotationReplyTo))
+	if kind, ok := kind.(int8); ok {
+		own(numberEntry{AnnotationMessageKind, wire.Byte, int64(kind)})
+	}
+	own(delay)
+	if len(m.Annotations) > 0 {
+		var seen nameSet
+		for _, a := range m.Annotations {
+			if removes(a.Value) || past.outdatesName(brokerAnnotations[:], a.Name) {
+				continue
+			}
+			if b, err = appendAnnotation(b, a, &seen); err != nil {
+				return b, err
+			}
+			n += 2
+		}
 	}
 	if n == 0 {
-		return b[:before]
+		return b[:before], nil
 	}
-	return wire.End(b, start, wire.Map, n)
+	return endValue(b, start, "message-annotations", wire.Map, n)
+}
+
+// appendAnnotation appends an annotation of the application.
+func appendAnnotation(b []byte, a Entry, seen *nameSet) ([]byte, error) {
+	const what = "annotation"
+	if err := checkSymbol(what, a.Name); err != nil {
+		return b, err
+	}
+	if field, _ := annotationSource(a.Name); field != "" {
+		return b, invalid(what, quote(a.Name), "cannot be set directly: set "+field)
+	}
+	if !seen.add(a.Name) {
+		return b, setTwice(what, a.Name)
+	}
+	return a.appendValue(wire.AppendSymbol(b, a.Name), what)
+}
+
+// appendValue appends the value. It formats the name only for an error.
+func (e *Entry) appendValue(b []byte, what string) ([]byte, error) {
+	b, err := appendAny(b, "", e.Value, 0)
+	if err != nil {
+		_, err = appendAny(nil, what+" "+quote(e.Name), e.Value, 0)
+	}
+	return b, err
 }
 
 // appendFields appends the properties section.
@@ -264,7 +297,7 @@ func (m *Message) appendFields(b []byte, s *Stamp, replyTo string, body *Body) [
 }
 
 // appendProperties appends the application properties, except those that set fields or are stale.
-func (e Editor) appendProperties(b []byte, s *Stamp, properties []Entry, past history) ([]byte, error) {
+func (e *Editor) appendProperties(b []byte, s *Stamp, properties []Entry, past history) ([]byte, error) {
 	if len(properties) == 0 && s.Peer.Delay != DelayProperty {
 		return b, nil
 	}
@@ -272,10 +305,10 @@ func (e Editor) appendProperties(b []byte, s *Stamp, properties []Entry, past hi
 	b = wire.AppendDescriptor(b, uint64(SectionApplicationProperties))
 	start, n := len(b), 0
 	b = wire.Begin(b)
-	var seen map[string]bool
+	var seen nameSet
 	for i := range properties {
 		p := &properties[i]
-		if setsField(*p) {
+		if setsField(*p) || p.absent() {
 			continue
 		}
 		producers := p.Name == propertyScheduledDelay && s.Peer.Delay == DelayProperty
@@ -288,32 +321,26 @@ func (e Editor) appendProperties(b []byte, s *Stamp, properties []Entry, past hi
 		if p.received() {
 			err = checkText("property", key)
 		} else {
-			key, err = e.PropertyKey(key)
+			key, err = e.checkedKey(key, p.Value)
 		}
 		if err != nil {
 			return b, err
 		}
-		if namedTwice(properties[:i], p.Name, &seen) {
-			return b, setTwice(p.Name)
-		}
-		switch p.Value.(type) {
-		case nil, bool, int8, int16, int32, int64, float32, float64, string, Value, RawValue:
-		default:
-			return b, checkProperty("property "+quote(p.Name), p.Value)
+		if !seen.add(key) {
+			return b, setTwice("property", p.Name)
 		}
 		entry := len(b)
-		if b, err = appendAny(wire.AppendString(b, key), "", p.Value, 0); err != nil {
-			_, err = appendAny(nil, "property "+quote(p.Name), p.Value, 0) // named
+		if b, err = p.appendValue(wire.AppendString(b, key), "property"); err != nil {
 			return b, err
 		}
-		if producers || past != 0 && past.outdatesProperty(p.Name) {
+		if producers || past.outdatesName(brokerProperties[:], key) {
 			b = b[:entry] // only check it: the producer overrides or removes it
 		} else {
 			n += 2
 		}
 	}
-	if s.Peer.Delay == DelayProperty && s.DeliveryDelay > 0 {
-		b = wire.AppendLong(wire.AppendString(b, propertyScheduledDelay), s.DeliveryDelay)
+	if _, delay := s.delayEntries(); delay.name != "" {
+		b = delay.appendValue(wire.AppendString(b, delay.name))
 		n += 2
 	}
 	if n == 0 {
@@ -322,90 +349,79 @@ func (e Editor) appendProperties(b []byte, s *Stamp, properties []Entry, past hi
 	return endValue(b, start, SectionApplicationProperties.String(), wire.Map, n)
 }
 
-func setTwice(name string) error {
-	return &ValueError{What: "property", Value: quote(name), Err: errors.New("set twice")}
+func setTwice(what, name string) error { return invalid(what, quote(name), "set twice") }
+
+// A nameSet finds duplicate names. It allocates only for many.
+type nameSet struct {
+	n    int
+	few  [32]string
+	rest map[string]bool
 }
 
-// namedTwice reports whether an earlier property has this name. With many properties it uses a set
-// of names.
-func namedTwice(before []Entry, name string, seen *map[string]bool) bool {
-	const many = 32
-	if len(before) <= many {
-		for i := range before {
-			if before[i].Name == name {
-				return true
-			}
-		}
+// add adds a name and reports whether it is new.
+func (s *nameSet) add(name string) bool {
+	switch {
+	case slices.Contains(s.few[:s.n], name):
 		return false
+	case s.n < len(s.few):
+		s.few[s.n] = name
+		s.n++
+	case s.rest == nil:
+		s.rest = map[string]bool{name: true}
+	case s.rest[name]:
+		return false
+	default:
+		s.rest[name] = true
 	}
-	if *seen == nil {
-		*seen = make(map[string]bool, len(before))
-		for i := range before {
-			(*seen)[before[i].Name] = true
-		}
-	}
-	twice := (*seen)[name]
-	(*seen)[name] = true
-	return twice
+	return true
 }
 
-// appendSections appends the body sections. The last one is more bytes longer, which the caller
-// appends.
-func (b Body) appendSections(dst []byte, more int) (_ []byte, err error) {
+// appendSections appends the sections of a body that is not mixed. The last one is more bytes
+// longer, which the caller appends.
+func (b *Body) appendSections(dst []byte, more int) (_ []byte, err error) {
 	const what = "body"
-	value := func(data []byte, text string, t wire.Type) error {
-		if more < 0 {
-			return &ValueError{What: "rest of the body (Message.More)", Value: strconv.Itoa(more), Err: errors.New("negative")}
+	for i, data := range b.Data {
+		if i == len(b.Data)-1 {
+			return appendContent(dst, SectionData, wire.Binary, data, more)
 		}
-		if err := checkSize(what, len(data)+len(text)+more); err != nil {
-			return err
+		if dst, err = appendContent(dst, SectionData, wire.Binary, data, 0); err != nil {
+			return dst, err
 		}
-		dst = append(append(wire.AppendSize(dst, t, len(data)+len(text)+more), data...), text...)
-		return nil
 	}
-	form := b.form()
-	switch form {
-	case formData:
-		for i, data := range b.Data {
-			dst = wire.AppendDescriptor(dst, uint64(SectionData))
-			if i < len(b.Data)-1 {
-				dst, err = appendAny(dst, what, data, 0)
-			} else {
-				err = value(data, "", wire.Binary)
-			}
-			if err != nil {
-				return dst, err
-			}
-		}
-		return dst, nil
-	case formNull, formValue:
-		dst = wire.AppendDescriptor(dst, uint64(SectionAMQPValue))
-		switch v := b.Value.(type) {
-		case string:
-			if err := checkText("text", v); err != nil {
-				return dst, err
-			}
-			err = value(nil, v, wire.String)
-			return dst, err
-		case []byte:
-			err = value(v, "", wire.Binary)
+	switch v := b.Value.(type) {
+	case string:
+		if err := checkText("text", v); err != nil {
 			return dst, err
 		}
+		return appendContent(dst, SectionAMQPValue, wire.String, v, more)
+	case []byte:
+		return appendContent(dst, SectionAMQPValue, wire.Binary, v, more)
 	}
 	if more != 0 {
-		return dst, &ValueError{What: "rest of the body (Message.More)", Value: strconv.Itoa(more), Err: errors.New("the body is not data, a string or a binary")}
+		return dst, wrongMore(more, "the body is not data, a string or a binary")
 	}
-	switch form {
-	case formNull, formValue:
-		return appendAny(dst, what, b.Value, 0)
-	case formSequence:
-		for _, sequence := range b.Sequences {
-			if dst, err = appendList(wire.AppendDescriptor(dst, uint64(SectionAMQPSequence)), what, sequence, 0); err != nil {
-				return dst, err
-			}
+	if b.Value != nil {
+		return appendAny(wire.AppendDescriptor(dst, uint64(SectionAMQPValue)), what, b.Value, 0)
+	}
+	for _, sequence := range b.Sequences {
+		if dst, err = appendList(wire.AppendDescriptor(dst, uint64(SectionAMQPSequence)), what, sequence, 0); err != nil {
+			return dst, err
 		}
-	case formMixed:
-		return dst, b.wrong("want one of Data, Sequences and Value")
 	}
 	return dst, nil
+}
+
+// appendContent appends a section with a binary or string that more bytes continue.
+func appendContent[T string | []byte](dst []byte, kind SectionKind, t wire.Type, content T, more int) ([]byte, error) {
+	if more < 0 {
+		return dst, wrongMore(more, "negative")
+	}
+	if err := checkSize("body", len(content)+more); err != nil {
+		return dst, err
+	}
+	return append(wire.AppendSize(wire.AppendDescriptor(dst, uint64(kind)), t, len(content)+more), content...), nil
+}
+
+func wrongMore(more int, why string) error {
+	return invalid("rest of the body (Message.More)", strconv.Itoa(more), why)
 }

@@ -148,7 +148,7 @@ func TestAppendRows(t *testing.T) {
 				`00 53 73 c0 14 0a 53 07 40 40 40 40 40 40 40 40 83 00000000000003e8 00 53 77 a1 00`},
 		{"delay as a timestamp", Editor{}, stamp(Producer{Peer: ServiceBus(), DeliveryDelay: time.Second}), Message{Body: text("")},
 			`00 53 70 c0 02 01 41 00 53 72 c1 3e 04 a3 12 "x-opt-jms-msg-type" 51 05 a3 1c "x-opt-scheduled-enqueue-time" 83 00000000000007d0` +
-				`00 53 73 c0 14 0a 53 07 40 40 40 40 40 40 40 40 83 00000000000003e8 00 53 77 a1 00`},
+				`00 53 73 c0 2e 0a 53 07 40 40 40 40 40 a3 19 "text/plain; charset=utf-8" 40 40 83 00000000000003e8 00 53 75 a0 00`},
 		{"relative delay", Editor{}, stamp(Producer{Peer: delaying(DelayRelative), DeliveryDelay: time.Second}), Message{Body: text("")},
 			`00 53 70 c0 02 01 41 00 53 72 c1 36 04 a3 12 "x-opt-jms-msg-type" 51 05 a3 14 "x-opt-delivery-delay" 81 00000000000003e8` +
 				`00 53 73 c0 14 0a 53 07 40 40 40 40 40 40 40 40 83 00000000000003e8 00 53 77 a1 00`},

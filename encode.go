@@ -66,10 +66,7 @@ func appendAny(b []byte, what string, v any, depth int) ([]byte, error) {
 	case uuid.UUID:
 		return wire.AppendUUID(b, v), nil
 	case string:
-		if err := checkText(what, v); err != nil {
-			return b, err
-		}
-		if err := checkSize(what, len(v)); err != nil {
+		if err := checkString(what, v); err != nil {
 			return b, err
 		}
 		return wire.AppendString(b, v), nil
@@ -210,7 +207,10 @@ func appendPairs[K comparable](b []byte, what string, m map[K]any, depth int) (_
 		pairs = append(pairs, pair{k, value})
 	}
 	slices.SortFunc(pairs, func(x, y pair) int { return bytes.Compare(x.key, y.key) })
-	for _, p := range pairs {
+	for i, p := range pairs {
+		if i > 0 && bytes.Equal(p.key, pairs[i-1].key) { // such as an int and an int64 [amqp 1.6.23]
+			return b, invalid("key of the "+what, RawValue(p.key).Type(), "set twice")
+		}
 		if b, err = appendAny(append(b, p.key...), what, p.value, depth+1); err != nil {
 			return b, err
 		}
@@ -336,4 +336,12 @@ func checkSize(what string, n int) error {
 		return &ValueError{What: what, Value: strconv.Itoa(n) + " bytes", Err: errTooLong}
 	}
 	return nil
+}
+
+// checkString returns an error unless text can be written as a string.
+func checkString(what, text string) error {
+	if !isText(text) {
+		return wrongText(what, text)
+	}
+	return checkSize(what, len(text))
 }

@@ -33,7 +33,7 @@ type Forwarder struct {
 }
 
 // delay returns the request to forward.
-func (f Forwarder) delay(d *delays, now time.Time) (DelayRequest, error) {
+func (f *Forwarder) delay(d *delays, now time.Time) (DelayRequest, error) {
 	if f.Served {
 		return DelayRequest{}, nil
 	}
@@ -52,9 +52,15 @@ func (f Forwarder) delay(d *delays, now time.Time) (DelayRequest, error) {
 	return request, nil
 }
 
-// header returns the header to forward, without fields that describe the previous delivery.
-func (f Forwarder) header(h Header) Header {
-	h = h.Explicit(f.NodeDefault)
+// annotation returns the annotation for a request that is forwarded.
+func (d DelayRequest) annotation() numberEntry {
+	annotation, _ := d.Form.entries(d.Time, 0)
+	return annotation
+}
+
+// forwarded returns the header to forward, without fields that describe the previous delivery.
+func (h Header) forwarded(nodeDefault DeliveryMode) Header {
+	h = h.Explicit(nodeDefault)
 	h.FirstAcquirer, h.DeliveryCount = Opt[bool]{}, Opt[uint32]{}
 	return h
 }
@@ -82,8 +88,8 @@ func (f Forwarder) Append(dst, msg []byte, now time.Time) ([]byte, error) {
 	if err != nil {
 		return dst, err
 	}
-	delayed := delayAnnotations(delay.Form, delay.Time, 0)
-	c := Change{Header: Some(f.header(m.Header)), DropDeliveryAnnotations: true, Annotations: delayed[:]}
+	delayed := delayAnnotations(delay.annotation())
+	c := Change{Header: Some(m.Header.forwarded(f.NodeDefault)), DropDeliveryAnnotations: true, Annotations: delayed[:]}
 	if byProperty {
 		c.ApplicationProperties = []Entry{{Name: propertyScheduledDelay}}
 	}
@@ -93,7 +99,8 @@ func (f Forwarder) Append(dst, msg []byte, now time.Time) ([]byte, error) {
 
 // Forward returns a message that forwards m now, by the rules of [Forwarder.Append]. It shares most
 // parts with m, which does not change and must still be settled. go-amqp does not tell an
-// amqp-value null from a missing body, so both become what [Body.Outgoing] returns.
+// amqp-value null from a missing body, so both become what [Body.Outgoing] returns for the
+// kind that the annotation or content-type tells, or else for a null text. Other bodies stay.
 //
 // The error, a *[ValueError], is for a malformed header or delay, a relative delay without a
 // creation-time, a delay that is not over if the next peer cannot delay, and values that go-amqp
@@ -111,19 +118,16 @@ func (f Forwarder) Forward(m *amqp.Message, now time.Time) (*amqp.Message, error
 	}
 	out := &amqp.Message{
 		Format:                m.Format,
-		Header:                f.header(h).MessageHeader(),
+		Header:                h.forwarded(f.NodeDefault).MessageHeader(),
 		Annotations:           delayedAnnotations(m.Annotations, delay),
 		Properties:            m.Properties,
 		ApplicationProperties: m.ApplicationProperties,
+		Data:                  m.Data,
+		Value:                 m.Value,
 		Sequence:              m.Sequence,
 		Footer:                m.Footer,
 	}
-	b := bodyOf(m)
-	if b.form() == formNone {
-		b.Value = amqp.Null{} // go-amqp hides it
-	}
-	b = b.Outgoing(f.To)
-	out.Data, out.Value = b.Data, b.Value
+	f.adaptEmptyBody(out)
 	if byProperty {
 		removeApplicationProperty(out, propertyScheduledDelay)
 	}
@@ -136,14 +140,35 @@ func (f Forwarder) Forward(m *amqp.Message, now time.Time) (*amqp.Message, error
 	return out, nil
 }
 
+// adaptEmptyBody gives a missing or null body the form that the next peer needs. If the message
+// would then read as another kind, it gets the annotation of its own.
+func (f *Forwarder) adaptEmptyBody(m *amqp.Message) {
+	if len(m.Data)+len(m.Sequence) > 0 || m.Value != nil && !isNull(m.Value) {
+		return
+	}
+	b := bodyOf(m)
+	annotated, _ := MessageKindFrom(b.Annotation)
+	known := annotated.ok || b.ContentType != "" || b.Value != nil
+	if !known {
+		b.Value = amqp.Null{} // the likelier of the two, as AMQP requires a body
+	}
+	b = b.Outgoing(f.To)
+	m.Data, m.Value = b.Data, b.Value
+	if known && bodyOf(m).Kind() != b.Kind() {
+		setAnnotation(m, b.Annotation, AnnotationMessageKind)
+	}
+}
+
 // delayedAnnotations returns annotations with this delay and no other.
 func delayedAnnotations(a amqp.Annotations, delay DelayRequest) amqp.Annotations {
 	if len(a) == 0 && delay.Form == DelayUnset {
 		return a // keep an empty section
 	}
 	return edited(a, 1, func(a amqp.Annotations) {
-		for _, e := range delayAnnotations(delay.Form, delay.Time, 0) {
-			replaceAnnotation(a, e.Name, e.Value)
+		for _, e := range delayAnnotations(delay.annotation()) {
+			if deleteAnnotation(a, e.Name); e.Value != nil {
+				a[e.Name] = e.Value
+			}
 		}
 	})
 }

@@ -37,11 +37,7 @@ type Editor struct {
 // SetText makes m a TextMessage. For a peer with TextAsData, the text is a data section, and a
 // UTF-8 text content-type of m stays. Invalid UTF-8 is an error.
 func (e Editor) SetText(m *amqp.Message, text string) error {
-	body := TextBody
-	if e.Peer.TextAsData {
-		body = TextDataBody
-	}
-	b, err := body(text)
+	b, err := TextBody(text)
 	return e.setBody(m, b, err)
 }
 
@@ -81,10 +77,11 @@ func (e Editor) SetPlain(m *amqp.Message) { _ = e.setBody(m, PlainBody(), nil) }
 
 // setBody sets the body of m unless err is not nil. Content-type and content-encoding of m stay if
 // they fit the body.
-func (e Editor) setBody(m *amqp.Message, b Body, err error) error {
+func (e *Editor) setBody(m *amqp.Message, b Body, err error) error {
 	if err == nil {
-		had := bodyOf(m)
-		b.ContentType, b.ContentEncoding = b.contentTypeAfter(had.ContentType, had.ContentEncoding)
+		if p := m.Properties; p != nil && (p.ContentType != nil || p.ContentEncoding != nil) {
+			b.ContentType, b.ContentEncoding = b.contentTypeAfter(optional(p.ContentType).v, optional(p.ContentEncoding).v)
+		}
 		e.SetBody(m, b)
 	}
 	return err
@@ -95,11 +92,13 @@ func (e Editor) setBody(m *amqp.Message, b Body, err error) error {
 // text, a Java object for an object, any other for bytes. Artemis's marks of compression go with
 // the body that is replaced.
 func (e Editor) SetBody(m *amqp.Message, b Body) {
-	b = b.Outgoing(e.Peer)
 	had := bodyOf(m)
-	if b.ContentType == "" && b.ContentEncoding == "" {
+	if b.ContentType == "" && b.ContentEncoding == "" && had.ContentType != "" {
+		b = b.Outgoing(Peer{NoNullBody: e.Peer.NoNullBody}) // settles the kind before a content-type can
 		b.ContentType, _ = b.contentTypeAfter(had.ContentType, "")
 	}
+	b.textToData(&e.Peer)
+	b = b.Outgoing(e.Peer)
 	if b.ContentType != had.ContentType || b.ContentEncoding != had.ContentEncoding {
 		editProperties(m, func(p *amqp.MessageProperties) {
 			p.ContentType, p.ContentEncoding = nonEmpty(b.ContentType), nonEmpty(b.ContentEncoding)
@@ -117,7 +116,8 @@ func nonEmpty(s string) *string {
 	if s == "" {
 		return nil
 	}
-	return &s
+	own := s // only this branch allocates
+	return &own
 }
 
 // editProperties edits a copy of the properties, which messages can share. It sets them to nil if
@@ -144,7 +144,9 @@ func emptyProperties(p *amqp.MessageProperties) bool {
 // would send an empty section.
 func edited[M ~map[K]any, K comparable](m M, more int, edit func(M)) M {
 	own := make(M, len(m)+more)
-	maps.Copy(own, m)
+	if len(m) > 0 {
+		maps.Copy(own, m)
+	}
 	edit(own)
 	if len(own) == 0 {
 		return nil
@@ -153,23 +155,26 @@ func edited[M ~map[K]any, K comparable](m M, more int, edit func(M)) M {
 }
 
 // setAnnotation sets an annotation, or removes it if value is nil, and removes others. It copies
-// the annotations, which messages can share.
-func setAnnotation(m *amqp.Message, value any, name string, others ...string) {
+// the annotations, which messages can share. The key is a string, which the caller converts because
+// a constant then needs no allocation.
+func setAnnotation(m *amqp.Message, value, key any, others ...string) {
 	m.Annotations = edited(m.Annotations, 1, func(a amqp.Annotations) {
-		deleteAnnotation(a, name)
-		for _, other := range others {
-			deleteAnnotation(a, other)
+		deleteAnnotation(a, key.(string))
+		for _, name := range others {
+			deleteAnnotation(a, name)
 		}
 		if value != nil {
-			a[name] = value
+			a[key] = value
 		}
 	})
 }
 
 // deleteAnnotation deletes an annotation with a string or symbol key.
 func deleteAnnotation(a amqp.Annotations, name string) {
-	delete(a, name)
-	delete(a, amqp.Symbol(name))
+	if len(a) > 0 {
+		delete(a, name)
+		delete(a, amqp.Symbol(name))
+	}
 }
 
 // SetReplyTo sets JMSReplyTo. The zero Destination removes it. Errors are those of [Peer.Address].
@@ -228,7 +233,7 @@ func (e Editor) SetGroup(m *amqp.Message, id Opt[string], seq Opt[int32]) error 
 
 // SetProperty sets a property; see [Editor.SetProperties].
 func (e Editor) SetProperty(m *amqp.Message, name string, value any) error {
-	return e.SetProperties(m, map[string]any{name: value})
+	return e.setProperties(m, []Entry{{name, value}})
 }
 
 // SetProperties sets properties, or on error none. Values are of type bool, int8, int16, int32,
@@ -240,25 +245,35 @@ func (e Editor) SetProperty(m *amqp.Message, name string, value any) error {
 // which a [Producer] overrides; see Producer.WireTTL. JMSXDeliveryCount, JMSXUserID and
 // JMS_AMQP_TYPED_ENCODING are errors. For other names see [Editor.PropertyKey].
 func (e Editor) SetProperties(m *amqp.Message, properties map[string]any) error {
-	var fields fieldSettings
-	var fieldsSet bool
+	entries := make([]Entry, 0, 8)
+	for name, value := range properties {
+		entries = append(entries, Entry{name, value})
+	}
+	if e.setProperties(m, entries) == nil {
+		return nil
+	}
+	// Of several errors, always return the same.
+	slices.SortFunc(entries, func(a, b Entry) int { return strings.Compare(a.Name, b.Name) })
+	return e.setProperties(m, entries)
+}
+
+func (e *Editor) setProperties(m *amqp.Message, properties []Entry) error {
+	var fields *fieldSettings
 	var own map[string]any
-	for _, name := range slices.Sorted(maps.Keys(properties)) {
-		value := properties[name]
+	for _, p := range properties {
+		name, value := p.Name, p.Value
 		if f := propertyField(name); f != nil {
-			if !fieldsSet {
-				fields, fieldsSet = fieldsOf(m), true
+			if fields == nil {
+				had := fieldsOf(m)
+				fields = &had
 			}
-			if err := f.set(&fields, value); err != nil {
+			if err := f.set(fields, value); err != nil {
 				return err
 			}
 			continue
 		}
-		key, err := e.PropertyKey(name)
+		key, err := e.checkedKey(name, value)
 		if err != nil {
-			return err
-		}
-		if err := checkProperty("property "+quote(name), value); err != nil {
 			return err
 		}
 		if own == nil { // fields alone do not copy the map
@@ -267,7 +282,7 @@ func (e Editor) SetProperties(m *amqp.Message, properties map[string]any) error 
 		}
 		own[key] = value
 	}
-	if fieldsSet {
+	if fields != nil {
 		fields.apply(m)
 	}
 	if own != nil {
@@ -350,7 +365,10 @@ func removeApplicationProperty(m *amqp.Message, key string) {
 // PropertyKey returns the key of an application property: its name, escaped with
 // EscapePropertyNames. The error is for names of fields, names reserved by JMS (with the prefix
 // "JMS" but not "JMS_"), and, without AnyPropertyName, those that [CheckPropertyName] rejects.
-func (e Editor) PropertyKey(name string) (string, error) {
+func (e Editor) PropertyKey(name string) (string, error) { return e.checkedKey(name, nil) }
+
+// checkedKey is PropertyKey, and also returns an error for a value that JMS does not allow.
+func (e *Editor) checkedKey(name string, value any) (string, error) {
 	key, err := e.escaped(name)
 	if err != nil {
 		return "", err
@@ -369,33 +387,26 @@ func (e Editor) PropertyKey(name string) (string, error) {
 	case !strings.HasPrefix(name, "JMS_"):
 		return wrong("JMS reserves names that start with JMS: use another name, or JMS_ and a vendor's name") // [jms 3.5.1]
 	}
-	if err := checkText("property", name); err != nil {
-		return "", err
-	}
 	if !e.AnyPropertyName {
-		if err := CheckPropertyName(key); err != nil {
+		err = CheckPropertyName(key)
+	}
+	if e.AnyPropertyName || err != nil { // an identifier is valid text
+		if err = cmp.Or(checkText("property", name), err); err != nil {
 			return "", err
 		}
+	}
+	if checkProperty("", value) != nil { // format the name only for an error
+		return "", checkProperty("property "+quote(name), value)
 	}
 	return key, nil
 }
 
 // escaped returns the name, escaped with EscapePropertyNames.
-func (e Editor) escaped(name string) (string, error) {
+func (e *Editor) escaped(name string) (string, error) {
 	if e.EscapePropertyNames {
 		return EscapePropertyName(name)
 	}
 	return name, nil
-}
-
-// replaceAnnotation sets an annotation, or removes it if value is nil.
-func replaceAnnotation(a amqp.Annotations, name string, value any) {
-	if len(a) > 0 {
-		deleteAnnotation(a, name)
-	}
-	if value != nil {
-		a[name] = value
-	}
 }
 
 // writable returns the sections of m for go-amqp, copied only if symbolic descriptors must be
@@ -444,11 +455,13 @@ func (p Producer) Prepare(m *amqp.Message, now time.Time) (Stamp, error) {
 // properties of brokers that docs/java-clients.md lists, such as scheduledJobId. Delivery
 // annotations stay: remove them before resending a received message.
 //
-// The error, a *[ValueError], is for a delay that the peer does not support, and for values that
-// go-amqp cannot write or would change: invalid text, more than 100 nested levels, Go types without
-// an AMQP equivalent, some keys of annotations, and some arrays of int, long and timestamp.
+// The error, a *[ValueError], is for a delay that the peer does not support, a body of mixed
+// sections, and values that go-amqp cannot write or would change: invalid text, more than 100 nested
+// levels, Go types without an AMQP equivalent, some keys of annotations, and some arrays of int, long
+// and timestamp.
 func (s Stamp) Apply(m *amqp.Message) error {
-	if err := s.complete(); err != nil {
+	body := bodyOf(m)
+	if err := s.ready(&body); err != nil {
 		return err
 	}
 	sections, err := writable(m, false)
@@ -458,33 +471,15 @@ func (s Stamp) Apply(m *amqp.Message) error {
 	if err := s.check(m); err != nil {
 		return err
 	}
-	m.DeliveryTag = nil
+	body.Value = sections.Value
+	body.textToData(&s.Peer)
+	body = body.Outgoing(s.Peer)
+	if sections.Annotations, err = s.annotate(sections.Annotations, body.Annotation); err != nil {
+		return err
+	}
 	sections.Put(m)
-	m.Header = s.Header.MessageHeader()
-
-	editProperties(m, func(p *amqp.MessageProperties) {
-		p.MessageID = s.MessageID.Value()
-		p.UserID = nil
-		if s.UserID != "" {
-			p.UserID = []byte(s.UserID)
-		}
-		p.To = nil
-		if address := s.Address; !s.Destination.IsZero() {
-			p.To = &address
-		}
-		p.CreationTime = timeOf(s.Timestamp)
-		p.AbsoluteExpiryTime = timeOf(s.Expiration)
-	})
-
-	body := bodyOf(m).Outgoing(s.Peer)
-	m.Data, m.Value = body.Data, body.Value
-	m.Annotations = edited(m.Annotations, 3, func(a amqp.Annotations) {
-		for name, value := range s.Annotations() {
-			replaceAnnotation(a, name, value)
-		}
-		replaceAnnotation(a, AnnotationMessageKind, body.Annotation)
-	})
-
+	m.DeliveryTag, m.Data, m.Value = nil, body.Data, body.Value
+	s.setFields(m, &body)
 	removeStale(m, &s.Peer, s.DeliveryDelay > 0)
 	for name, value := range s.ApplicationProperties() {
 		if value == nil {
@@ -496,23 +491,75 @@ func (s Stamp) Apply(m *amqp.Message) error {
 	return nil
 }
 
+// annotate returns a copy of message annotations, with those of the stamp and the kind of message.
+func (s *Stamp) annotate(had amqp.Annotations, kind any) (amqp.Annotations, error) {
+	a := make(amqp.Annotations, len(had)+3)
+	for key, value := range had {
+		name, _ := textFrom(key)
+		if _, stamped := annotationSource(name); stamped {
+			continue
+		}
+		if err := checkAnnotationKey(had, key); err != nil {
+			return nil, err
+		}
+		a[key] = value
+	}
+	destination, delay := s.annotations()
+	if destination.name != "" {
+		a[AnnotationDestination] = destination.value()
+	}
+	if delay.name != "" {
+		a[delay.name] = delay.value()
+	}
+	if kind != nil {
+		a[AnnotationMessageKind] = kind
+	}
+	if len(a) == 0 {
+		return nil, nil
+	}
+	return a, nil
+}
+
+// setFields gives m a new header and new properties.
+func (s *Stamp) setFields(m *amqp.Message, body *Body) {
+	own := &struct { // one allocation for all
+		header           amqp.MessageHeader
+		properties       amqp.MessageProperties
+		to               string
+		created, expires time.Time
+	}{header: *s.Header.MessageHeader(), properties: *propertiesOf(m), to: s.Address}
+	p := &own.properties
+	p.MessageID, p.UserID, p.To, p.CreationTime, p.AbsoluteExpiryTime = s.MessageID.Value(), nil, nil, nil, nil
+	if s.UserID != "" {
+		p.UserID = []byte(s.UserID)
+	}
+	if !s.Destination.IsZero() {
+		p.To = &own.to
+	}
+	if s.Timestamp != 0 {
+		own.created, p.CreationTime = time.UnixMilli(s.Timestamp).UTC(), &own.created
+	}
+	if s.Expiration != 0 {
+		own.expires, p.AbsoluteExpiryTime = time.UnixMilli(s.Expiration).UTC(), &own.expires
+	}
+	if body.ContentType != optional(p.ContentType).v || body.ContentEncoding != optional(p.ContentEncoding).v {
+		p.ContentType, p.ContentEncoding = nonEmpty(body.ContentType), nonEmpty(body.ContentEncoding)
+	}
+	if m.Header, m.Properties = &own.header, p; emptyProperties(p) {
+		m.Properties = nil
+	}
+}
+
 // check returns an error for a part of m that go-amqp would write but a peer could not read, or that
 // conflicts with the stamp.
 func (s *Stamp) check(m *amqp.Message) error {
-	p := propertiesOf(m)
-	if _, err := idOfField(FieldCorrelationID, p.CorrelationID); err != nil {
+	if _, err := idOfField(FieldCorrelationID, propertiesOf(m).CorrelationID); err != nil {
 		return err
 	}
-	if err := cmp.Or(checkSymbol(FieldContentType.String(), optional(p.ContentType).Or("")),
-		checkSymbol(FieldContentEncoding.String(), optional(p.ContentEncoding).Or(""))); err != nil {
-		return err
-	}
-	for _, annotations := range [...]amqp.Annotations{m.DeliveryAnnotations, m.Annotations, m.Footer} {
-		for key := range annotations { // go-amqp writes any string as a symbol
-			if text, ok := textFrom(key); ok {
-				if err := checkSymbol("annotation", text); err != nil {
-					return err
-				}
+	for _, annotations := range [...]amqp.Annotations{m.DeliveryAnnotations, m.Footer} {
+		for key := range annotations {
+			if err := checkAnnotationKey(annotations, key); err != nil {
+				return err
 			}
 		}
 	}
@@ -522,11 +569,14 @@ func (s *Stamp) check(m *amqp.Message) error {
 	return nil
 }
 
-// timeOf returns a time for go-amqp, nil for 0.
-func timeOf(ms int64) *time.Time {
-	if ms == 0 {
-		return nil
+// checkAnnotationKey returns an error for a key of a that is not a valid symbol, or not unique, once
+// go-amqp has written every string as a symbol.
+func checkAnnotationKey(a amqp.Annotations, key any) error {
+	name, _ := textFrom(key)
+	if _, isSymbol := key.(amqp.Symbol); isSymbol {
+		if _, twice := a[name]; twice {
+			return setTwice("annotation", name)
+		}
 	}
-	t := time.UnixMilli(ms).UTC()
-	return &t
+	return checkSymbol("annotation", name)
 }

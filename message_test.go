@@ -445,6 +445,17 @@ func TestForwardLossless(t *testing.T) {
 			want["amqp-value"] = []golden.Value{{Type: "null"}}
 			nulls++
 		}
+		if b := bodyOf(m); b.form() == formNone && (b.Annotation != nil || b.ContentType != "") {
+			kind := must(Consumer{}.ViewRaw(parseRaw(t, forwarded), sentAt()).Kind())
+			require.Equal(t, b.Kind(), kind, c.At())
+			if kind == BytesMessage {
+				delete(want, "amqp-value")
+				want["data"] = []golden.Value{encodedValue([]byte{0xa0, 0})}
+			} else if kind != TextMessage && b.Annotation == nil { // a null alone would be a text
+				annotate := Change{Annotations: []Entry{{AnnotationMessageKind, int8(kind)}}}
+				want["message-annotations"] = sectionValues(t, c, must(annotate.AppendTo(nil, parseRaw(t, encoded))))["message-annotations"]
+			}
+		}
 		for name, values := range got {
 			require.Len(t, values, len(want[name]), "%s: %s", c.At(), name)
 			for i := range values {

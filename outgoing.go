@@ -1,9 +1,105 @@
 package amqpjms
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
+	"time"
+
+	"github.com/amqpjms/amqpjms/internal/charset"
+	"github.com/amqpjms/amqpjms/internal/wire"
 )
+
+// annotationSource returns the field that decides a message annotation, or "" if the mapping does
+// not own it. stamped reports whether every send replaces the annotation.
+func annotationSource(name string) (field string, stamped bool) {
+	switch name {
+	case AnnotationMessageKind:
+		return "Message.Body", true
+	case AnnotationDestination, annotationToType:
+		return "Producer.Destination", true
+	case AnnotationDeliveryTime, AnnotationDeliveryDelay, AnnotationEnqueueTime:
+		return "Producer.DeliveryDelay", true
+	case AnnotationReplyTo, annotationReplyType:
+		return "Message.ReplyTo", false
+	}
+	return "", false
+}
+
+// ownsAnnotation reports whether a message annotation stands for a field of a Stamp or Message.
+func ownsAnnotation(name string) bool {
+	field, _ := annotationSource(name)
+	return field != ""
+}
+
+// A numberEntry is an annotation or property that the mapping writes. Unlike an [Entry], it holds
+// its number without allocating. The zero numberEntry is absent.
+type numberEntry struct {
+	name string
+	typ  wire.Type // Byte, Long or Timestamp
+	n    int64
+}
+
+// value returns the number as go-amqp takes it, or nil.
+func (e numberEntry) value() any {
+	switch e.typ {
+	case wire.Byte:
+		return int8(e.n)
+	case wire.Long:
+		return e.n
+	case wire.Timestamp:
+		return time.UnixMilli(e.n).UTC()
+	}
+	return nil
+}
+
+// appendValue appends the number of an entry that is present.
+func (e numberEntry) appendValue(b []byte) []byte {
+	switch e.typ {
+	case wire.Byte:
+		return wire.AppendByte(b, int8(e.n))
+	case wire.Timestamp:
+		return wire.AppendTimestamp(b, e.n)
+	}
+	return wire.AppendLong(b, e.n)
+}
+
+// entry returns the annotation with this name for the kind of a destination.
+func (k DestinationKind) entry(name string) numberEntry {
+	if !k.valid() {
+		return numberEntry{}
+	}
+	return numberEntry{name, wire.Byte, int64(k.Annotation())}
+}
+
+// entries returns the annotation or the property that requests a delivery time, after a delay.
+func (f DelayForm) entries(at, delay int64) (annotation, property numberEntry) {
+	if !f.written() {
+		return annotation, property
+	}
+	e := numberEntry{delayForms[f].name, wire.Long, f.milliseconds(at, delay)}
+	if delayForms[f].timestamp {
+		e.typ = wire.Timestamp
+	}
+	if delayForms[f].property {
+		return annotation, e
+	}
+	return e, property
+}
+
+// delayEntries returns the annotation or the property for the delay of the stamp, if it has one.
+func (s *Stamp) delayEntries() (annotation, property numberEntry) {
+	if s.DeliveryDelay <= 0 {
+		return annotation, property
+	}
+	return s.delayForm().entries(s.DeliveryTime, s.DeliveryDelay)
+}
+
+// annotations returns the message annotations that the stamp sets.
+func (s *Stamp) annotations() (destination, delay numberEntry) {
+	delay, _ = s.delayEntries()
+	return s.Destination.Kind.entry(AnnotationDestination), delay
+}
 
 // Annotations iterates over the message annotations that the producer sets: the kind of the
 // destination, and the delay. A value is an int8, int64 or time.Time, for AMQP's byte, long and
@@ -11,18 +107,11 @@ import (
 // [Stamp.ApplicationProperties], and the kind of message in [Body.Outgoing].
 func (s Stamp) Annotations() iter.Seq2[string, any] {
 	return func(yield func(string, any) bool) {
-		var kind any
-		if s.Destination.Kind.valid() {
-			kind = s.Destination.Kind.Annotation()
-		}
-		if !yield(AnnotationDestination, kind) || !yield(annotationToType, nil) {
+		destination, delay := s.annotations()
+		if !yield(AnnotationDestination, destination.value()) || !yield(annotationToType, nil) {
 			return
 		}
-		form := DelayUnset
-		if s.DeliveryDelay > 0 {
-			form = s.delayForm()
-		}
-		for _, e := range delayAnnotations(form, s.DeliveryTime, s.DeliveryDelay) {
+		for _, e := range delayAnnotations(delay) {
 			if !yield(e.Name, e.Value) {
 				return
 			}
@@ -35,20 +124,16 @@ func (s Stamp) Annotations() iter.Seq2[string, any] {
 // of delay, do not also send the application's AMQ_SCHEDULED_DELAY.
 func (s Stamp) ApplicationProperties() iter.Seq2[string, any] {
 	return func(yield func(string, any) bool) {
-		if s.delayForm() != DelayProperty {
-			return
+		if s.delayForm() == DelayProperty {
+			_, delay := s.delayEntries()
+			yield(propertyScheduledDelay, delay.value())
 		}
-		var delay any
-		if s.DeliveryDelay > 0 {
-			delay = DelayProperty.value(s.DeliveryTime, s.DeliveryDelay)
-		}
-		yield(propertyScheduledDelay, delay)
 	}
 }
 
-// complete sets the address in a stamp that [Producer.Stamp] did not make. It returns an error if
-// there is none, or if the delay cannot be written in its form.
-func (s *Stamp) complete() (err error) {
+// ready makes the checks of every send, on the stamp and on the body that goes with it. It sets the
+// address in a stamp that [Producer.Stamp] did not make.
+func (s *Stamp) ready(b *Body) (err error) {
 	s.Peer.Delay = s.delayForm()
 	if s.DeliveryDelay > 0 {
 		if err := s.Peer.Delay.unfit(s.Timestamp != 0, "Stamp.Peer", "Stamp.Timestamp"); err != nil {
@@ -58,7 +143,11 @@ func (s *Stamp) complete() (err error) {
 	if s.Address == "" {
 		s.Address, err = s.Peer.Address(s.Destination)
 	}
-	return err
+	if err == nil && b.form() == formMixed { // [amqp 3.2]
+		err = b.wrong("want one of Data, Sequences and Value")
+	}
+	return cmp.Or(err, checkString("user id", s.UserID), checkString("to", s.Address),
+		checkSymbol("content-type", b.ContentType), checkSymbol("content-encoding", b.ContentEncoding))
 }
 
 // checkScheduled returns an error if the application's AMQ_SCHEDULED_DELAY conflicts with a delay
@@ -70,19 +159,37 @@ func (s *Stamp) checkScheduled() error {
 	return nil
 }
 
-// delayAnnotations returns all delay annotations, with a value for form and nil, which removes
-// them, for the others.
-func delayAnnotations(form DelayForm, at, delay int64) (entries [3]Entry) {
-	i := 0
-	for _, f := range delayOrder {
-		if delayForms[f].property {
-			continue
+// delayAnnotations returns all delay annotations: this one, and the others with nil, which removes
+// them.
+func delayAnnotations(delay numberEntry) (entries [3]Entry) {
+	for i := range entries { // the property is last in delayOrder
+		if entries[i].Name = delayForms[delayOrder[i]].name; entries[i].Name == delay.name {
+			entries[i].Value = delay.value()
 		}
-		entries[i].Name = delayForms[f].name
-		if f == form {
-			entries[i].Value = f.value(at, delay)
-		}
-		i++
 	}
 	return entries
+}
+
+// labelAsData returns the text of a TextMessage with an amqp-value, and gives b the kind and
+// content-type that it needs as data. A content-type and content-encoding stay unless they would make
+// the data read as something other than UTF-8. Invalid text is left for the send to refuse.
+func (b *Body) labelAsData() (text string, ok bool) {
+	if text, ok = textFrom(b.Value); !ok || b.form() != formValue || b.Kind() != TextMessage || !isText(text) {
+		return "", false
+	}
+	if cs, _, err := b.charset(); err != nil || cs != charset.UTF8 {
+		b.ContentType, b.ContentEncoding = "", ""
+	}
+	b.Annotation, b.ContentType = int8(TextMessage), cmp.Or(b.ContentType, contentText)
+	return text, true
+}
+
+// textToData moves the text of a TextMessage to a data section, if the peer needs that.
+func (b *Body) textToData(p *Peer) {
+	if !p.TextAsData {
+		return
+	}
+	if text, ok := b.labelAsData(); ok {
+		b.Data, b.Value = [][]byte{[]byte(text)}, nil
+	}
 }

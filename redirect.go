@@ -60,14 +60,14 @@ func (c Consumer) appendDeadLetter(dst, encoded []byte, to Destination, why stri
 
 // timeless returns the change that forwards a message without ttl and delay, and sets properties.
 func (m *RawMessage) timeless(nodeDefault DeliveryMode, properties []Entry) Change {
-	header := Forwarder{NodeDefault: nodeDefault}.header(m.Header)
+	header := m.Header.forwarded(nodeDefault)
 	header.TTL = Opt[uint32]{}
 	for name := range m.applicationProperties {
 		if strings.HasPrefix(name, "AMQ_SCHEDULED_") { // the delay, and the rest of Classic's schedule
 			properties = append(properties, Entry{Name: name})
 		}
 	}
-	delays := delayAnnotations(DelayUnset, 0, 0)
+	delays := delayAnnotations(numberEntry{})
 	return Change{Header: Some(header), DropDeliveryAnnotations: true, Annotations: delays[:], ApplicationProperties: properties}
 }
 
