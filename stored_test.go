@@ -1,0 +1,92 @@
+package amqpjms_test
+
+import (
+	"bytes"
+	"encoding/gob"
+	"encoding/json"
+	"encoding/xml"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// The files in testdata/stored hold the result of newStored as release 4e56a4a encoded it: whole in
+// JSON and XML, and its field Plain in gob, which refuses an Opt. Never write them again.
+type storedSettings struct {
+	Producer amqpjms.Producer
+	Stamp    amqpjms.Stamp
+	Key      amqpjms.GroupKey
+	Value    amqpjms.Value
+	Plain    struct {
+		Consumer amqpjms.Consumer
+		Modes    []amqpjms.DeliveryMode                           `xml:"-"`
+		ByMode   map[amqpjms.DeliveryMode]amqpjms.DestinationKind `xml:"-"`
+		ByKind   map[amqpjms.DestinationKind]amqpjms.DeliveryMode `xml:"-"`
+		Quoted   amqpjms.DeliveryMode                             `json:",string" xml:",attr"`
+
+		// Methods of embedded types would take over these structs.
+		Route struct {
+			amqpjms.Destination
+			Weight int
+		}
+		Broker struct {
+			amqpjms.Peer
+			URL string
+		}
+		Count struct {
+			amqpjms.DeliveryMode
+			N int
+		}
+	}
+	Sender struct {
+		amqpjms.Producer
+		Retries int
+	}
+}
+
+func newStored(t *testing.T) (s storedSettings) {
+	to := amqpjms.Destination{Kind: amqpjms.Topic, Name: "news", Address: "<news>"}
+	peer := amqpjms.Peer{Product: "ActiveMQ Artemis", Delay: amqpjms.DelayRelative, QueuePrefix: "q/", Topics: true, CorrelationIDs: amqpjms.IDFormBare}
+	id, err := amqpjms.ParseID("ID:AMQP_BINARY:ABCD")
+	require.NoError(t, err)
+	s.Producer = amqpjms.Producer{Peer: peer, Destination: to, Mode: amqpjms.NonPersistent, TimeToLive: time.Minute}
+	s.Stamp = amqpjms.Stamp{Header: amqpjms.Header{Mode: amqpjms.Persistent}, Destination: to, MessageID: id, Timestamp: 1}
+	s.Sender.Mode, s.Sender.Retries = amqpjms.Persistent, 5
+	p := &s.Plain
+	p.Consumer = amqpjms.Consumer{Peer: peer, Destination: to, NodeDefault: amqpjms.Persistent, Selector: "a < 1"}
+	p.Modes = []amqpjms.DeliveryMode{amqpjms.NonPersistent, amqpjms.Persistent}
+	p.ByMode = map[amqpjms.DeliveryMode]amqpjms.DestinationKind{amqpjms.Persistent: amqpjms.Queue, 200: 201}
+	p.ByKind = map[amqpjms.DestinationKind]amqpjms.DeliveryMode{amqpjms.TemporaryTopic: amqpjms.NonPersistent, 201: 200}
+	p.Quoted = amqpjms.Persistent
+	p.Route.Destination, p.Route.Weight = to, 3
+	p.Broker.Peer, p.Broker.URL = peer, "amqp://broker"
+	p.Count.DeliveryMode, p.Count.N = amqpjms.Persistent, 4
+	return s
+}
+
+func TestStoredByEarlierRelease(t *testing.T) {
+	file := func(format string) []byte {
+		b, err := os.ReadFile("testdata/stored/4e56a4a." + format)
+		require.NoError(t, err)
+		return b
+	}
+	want := newStored(t)
+	var fromJSON, fromGob, fromXML storedSettings
+
+	require.NoError(t, json.Unmarshal(file("json"), &fromJSON))
+	assert.Equal(t, want, fromJSON)
+	written, err := json.Marshal(want)
+	require.NoError(t, err)
+	assert.Equal(t, string(file("json")), string(written))
+
+	require.NoError(t, gob.NewDecoder(bytes.NewReader(file("gob"))).Decode(&fromGob.Plain))
+	assert.Equal(t, want.Plain, fromGob.Plain)
+
+	want.Plain.Modes, want.Plain.ByMode, want.Plain.ByKind = nil, nil, nil
+	require.NoError(t, xml.Unmarshal(file("xml"), &fromXML))
+	assert.Equal(t, want, fromXML)
+}
