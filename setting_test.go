@@ -1,0 +1,81 @@
+package amqpjms
+
+import (
+	"encoding/json"
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+type settable interface {
+	DeliveryMode | DestinationKind | Destination | Peer
+}
+
+// testSetting checks the spellings of values, of which the first is written, and that other texts
+// are refused. A value without spellings must survive JSON all the same.
+func testSetting[T settable](t *testing.T, preset T, spellings map[T][]string, refused ...string) {
+	t.Helper()
+	for value, texts := range spellings {
+		want := Setting[T]{value}
+		for _, text := range texts {
+			fromText, fromJSON := Setting[T]{preset}, Setting[T]{preset}
+			require.NoError(t, fromText.UnmarshalText([]byte(text)))
+			require.NoError(t, json.Unmarshal([]byte(strconv.Quote(text)), &fromJSON))
+			assert.Equal(t, want, fromText, text)
+			assert.Equal(t, want, fromJSON, text)
+		}
+		if text, err := want.MarshalText(); texts == nil {
+			assert.ErrorContains(t, err, "cannot be written as words", "%v", value)
+		} else if assert.NoError(t, err) {
+			assert.Equal(t, texts[0], string(text))
+		}
+		for _, written := range []string{jsonOf(t, want), jsonOf(t, value)} {
+			var got Setting[T]
+			require.NoError(t, json.Unmarshal([]byte(written), &got))
+			assert.Equal(t, want, got, written)
+		}
+	}
+	s := Setting[T]{preset}
+	for _, text := range refused {
+		assert.ErrorAs(t, s.UnmarshalText([]byte(text)), new(*ValueError), text)
+	}
+	assert.Error(t, json.Unmarshal([]byte(`{"Name":"x","Product":"x","Kind":[],"Delay":[]}`), &s))
+	assert.NoError(t, json.Unmarshal([]byte(`null`), &s))
+	assert.Equal(t, preset, s.Value, "errors and null change nothing")
+}
+
+func TestSetting(t *testing.T) {
+	testSetting(t, Persistent, map[DeliveryMode][]string{
+		ModeUnset:     {"", "unset", "0"},
+		NonPersistent: {"non-persistent", "NON_PERSISTENT", "NonPersistent", "1"},
+		Persistent:    {"persistent", "PERSISTENT", " Persistent\n", "2"},
+		7:             nil,
+	}, "durable", "3", "-1", "-")
+	testSetting(t, Topic, map[DestinationKind][]string{
+		UnknownKind:    {"", "unknown"},
+		Queue:          {"queue", "QUEUE", "1"},
+		Topic:          {"topic", "2"},
+		TemporaryQueue: {"temporary-queue", "temporary queue", "3"},
+		TemporaryTopic: {"temporary-topic", "TemporaryTopic", "4"},
+	}, "temporary", "5")
+	testSetting(t, Queue.Named("preset"), map[Destination][]string{
+		{}:                                     {""},
+		Topic.Named("News"):                    {"topic://News", "TOPIC://News"},
+		Queue.Named("a-b c%20,topic://t"):      {"queue://a-b c%20,topic://t"},
+		TemporaryQueue.Named("x"):              {"temporary-queue://x"},
+		{Kind: Queue, Name: "a", Address: "b"}: nil,
+		{Name: "no kind"}:                      nil,
+	}, "orders", "topic", "topic:news", "topic://", "://x", "unknown://x", "amqp://host", "queue://\xff")
+	testSetting(t, BrokerJ(), map[Peer][]string{
+		{}:                        {""},
+		Artemis():                 {"artemis", "ARTEMIS", "ActiveMQ Artemis"},
+		ActiveMQ():                {"activemq", "Classic", "activemq-classic"},
+		BrokerJ():                 {"broker-j", "BrokerJ", "Qpid Broker-J"},
+		RabbitMQ():                {"rabbitmq", "RabbitMQ 4"},
+		RabbitMQ3():               {"rabbitmq3", "RabbitMQ 3"},
+		ServiceBus():              {"service-bus", "ServiceBus", "Azure Service Bus"},
+		{Product: productArtemis}: nil,
+	}, "kafka", "1")
+}
