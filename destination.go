@@ -62,7 +62,11 @@ func (k DestinationKind) Annotation() int8 {
 func (k DestinationKind) valid() bool { return Queue <= k && k <= TemporaryTopic }
 
 // A Destination is the destination of a message or reply. The zero Destination is none.
-// Destinations are comparable.
+// Destinations are comparable. A [Setting] reads one from text such as "topic://news".
+//
+// Brokers have syntax within names, which is sent as it is, so do not build a name from untrusted
+// text. ActiveMQ Classic reads "a,topic://t" as two destinations and "a?x=1" as one with an option.
+// Artemis reads "a::b" as queue b of address a. [Check] reports such names.
 type Destination struct {
 	Kind DestinationKind
 	Name string // as used by applications, without the peer's prefix
@@ -78,12 +82,16 @@ func (k DestinationKind) Named(name string) Destination { return Destination{Kin
 // IsZero reports whether there is no destination.
 func (d Destination) IsZero() bool { return d == Destination{} }
 
-// String returns kind and name, such as "queue orders".
+// String returns kind and name, such as "queue orders". It quotes a name that is not printable.
 func (d Destination) String() string {
 	if d.IsZero() {
 		return "none"
 	}
-	return d.Kind.String() + " " + cmp.Or(d.Name, d.Address)
+	name := cmp.Or(d.Name, d.Address)
+	if !utf8.ValidString(name) || strings.ContainsFunc(name, func(r rune) bool { return !strconv.IsPrint(r) }) {
+		name = strconv.Quote(name)
+	}
+	return d.Kind.String() + " " + name
 }
 
 // DestinationKindFrom returns the kind of a destination from the values of two annotations. The

@@ -23,3 +23,15 @@ func TestPrefixOverridesStaleKind(t *testing.T) {
 		assert.Equal(t, c.want, c.peer.Destination(c.address, c.kind, UnknownKind), "%v %s", c.kind, c.address)
 	}
 }
+
+func TestDestinationStringQuotes(t *testing.T) {
+	for d, want := range map[Destination]string{
+		Queue.Named(`größe a\b`):       `queue größe a\b`,
+		Queue.Named("\x1b[31m"):        `queue "\x1b[31m"`,
+		Queue.Named("a\u202eb"):        `queue "a\u202eb"`,
+		Queue.Named("\x9b"):            `queue "\x9b"`,
+		{Kind: Topic, Address: "a\nb"}: `topic "a\nb"`,
+	} {
+		assert.Equal(t, want, d.String())
+	}
+}
