@@ -2,6 +2,7 @@ package amqpjms
 
 import (
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -224,7 +225,7 @@ var (
 
 // GroupArgumentsFrom parses the arguments of a queue's declaration, and reports whether groups are
 // on: whether "qpid.group_header_key", the header, is present and not null (QPID-3720). Groups are
-// shared if "qpid.shared_msg_group" is 1 of any type, "1", true or "true".
+// shared if "qpid.shared_msg_group" is 1 of any type, "1", true, or "true" in any case.
 // "qpid.default-message-group" is the default group. A header or default group that is empty or not
 // a string is an error, a *[ValueError].
 func GroupArgumentsFrom(args map[string]any) (a GroupArguments, on bool, err error) {
@@ -240,8 +241,12 @@ func GroupArgumentsFrom(args map[string]any) (a GroupArguments, on bool, err err
 	if isGroupID(a.Header) {
 		a.Header = GroupIDHeader
 	}
-	one, _ := GroupKeyFrom(args["qpid.shared_msg_group"]) // zero on error
-	switch one.String() {
+	shared := args["qpid.shared_msg_group"]
+	if n, ok := shared.(json.Number); ok {
+		shared, _ = n.Float64()
+	}
+	one, _ := GroupKeyFrom(shared) // zero on error
+	switch strings.ToLower(one.String()) {
 	case "1", `"1"`, "float 1", "true", `"true"`:
 		a.Shared = true
 	}
