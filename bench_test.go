@@ -173,6 +173,21 @@ func BenchmarkMessage(b *testing.B) {
 	}
 	for _, size := range bodySizes {
 		_, encoded := typicalMessage(b, size.body)
+		besideGoAMQP(b, "Parse and Parts/"+size.name, func(b *testing.B) {
+			var raw RawMessage
+			c, received := Consumer{Peer: Artemis()}, sentAt()
+			for b.Loop() {
+				if err := raw.Parse(encoded); err != nil {
+					b.Fatal(err)
+				}
+				if _, _, err := c.ViewRaw(&raw, received).Parts(); err != nil {
+					b.Fatal(err)
+				}
+			}
+		}, decoding(encoded))
+	}
+	for _, size := range bodySizes {
+		_, encoded := typicalMessage(b, size.body)
 		op := "peek/" + size.name
 		besideGoAMQP(b, op, func(b *testing.B) { peek(b, encoded) }, decoding(encoded))
 		// Lists and maps, header fields, annotations, properties, application properties.

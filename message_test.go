@@ -1662,7 +1662,6 @@ var hiddenByGoAMQP = []struct {
 	{"sections after the body", []string{"Kind", "Text", "Payload", "MessageID", "DeliveryMode", "property JMSMessageID", "property JMSDeliveryMode"}, []string{
 		"bad-header-after-body", "bad-properties-after-body", "bad-application-properties-after-body",
 		"bad-message-annotations-after-body", "bad-header-after-footer"}},
-	{"property with a symbol key", []string{"PropertyNames", "property "}, []string{"bad-application-properties-symbol-key"}},
 	{"duplicate property", []string{"property p"}, []string{"property-duplicate-key"}},
 	{"annotation with a string key", []string{"DeliveryTime", "property JMSDeliveryTime"}, []string{"delivery-time-string-key"}},
 	{"described value", []string{"Object", "property p"}, []string{"value-described-twice"}},

@@ -480,6 +480,14 @@ func (m *RawMessage) entryError(r *wire.Reader, kind SectionKind, name string) e
 	return wireError(kind.String()+" "+quote(name), m.offset(kind), r.Err())
 }
 
+// sectionError returns the error of a reader of a section, or nil.
+func (m *RawMessage) sectionError(r *wire.Reader, kind SectionKind) error {
+	if r.Err() == nil {
+		return nil
+	}
+	return wireError(kind.String(), m.offset(kind), r.Err())
+}
+
 // find returns the value of a key in a section's map, or nil if it is absent or null.
 func (m *RawMessage) find(section []byte, keys wire.Type, name string, strict bool) (RawValue, error) {
 	v, err := m.findNull(section, keys, name, strict)

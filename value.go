@@ -298,9 +298,8 @@ func (m *RawMessage) applicationProperties(yield func(string, Value) bool) {
 		}
 	}
 	r.Leave(outer)
-	if err := r.Err(); err != nil {
-		in := SectionApplicationProperties
-		yield("", Value{what: "property", err: wireError(in.String(), m.offset(in), err), exists: true})
+	if err := m.sectionError(&r, SectionApplicationProperties); err != nil {
+		yield("", Value{what: "property", err: err, exists: true})
 	}
 }
 

@@ -102,6 +102,25 @@ func (v View) cache() *selector.Cache {
 	return &v.at.values
 }
 
+// Annotation returns a message annotation, such as x-opt-sequence-number; see [Value.Exists] for
+// absent ones. [View.Parts] lists those that the mapping does not own.
+func (v View) Annotation(name string) Value {
+	const what = "annotation"
+	if v.raw != nil {
+		a, err := v.raw.findNull(v.raw.MessageAnnotations, wire.Symbol, name, false)
+		if err != nil {
+			return Value{what: what, name: name, err: err, exists: true}
+		}
+		return rawValueOf(what, name, a)
+	}
+	for _, key := range [...]any{name, amqp.Symbol(name)} {
+		if a, ok := v.message().Annotations[key]; ok {
+			return Value{what: what, name: name, s: scalarFrom(a), raw: a, exists: true}
+		}
+	}
+	return Value{what: what, name: name}
+}
+
 // annotation returns a message annotation, or the zero scalar.
 func (v View) annotation(name string) (scalar, error) {
 	if v.raw == nil {

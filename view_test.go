@@ -613,3 +613,28 @@ func TestViewOfFarTimes(t *testing.T) {
 	_, err := ValueOf("far", far).Long()
 	require.Error(t, err)
 }
+
+func TestSymbolAsPropertyName(t *testing.T) {
+	v := viewOfBytes(t, `00 53 74 c1 06 02 a3 01 70 54 01 00 53 77 a1 01 78`)
+	require.Equal(t, int32(1), must(v.Property("p").Int()))
+	require.Contains(t, must(v.PropertyNames()), "p")
+}
+
+func TestViewFollowsItsMessage(t *testing.T) {
+	for name, next := range map[string]func(raw *RawMessage, b []byte){
+		"same buffer":    func(raw *RawMessage, b []byte) { require.NoError(t, raw.Parse(b)) },
+		"after an error": func(raw *RawMessage, b []byte) { require.Error(t, raw.Parse(b[:4])); require.NoError(t, raw.Parse(b)) },
+		"assigned":       func(raw *RawMessage, b []byte) { *raw = *parseRaw(t, slices.Clone(b)) },
+	} {
+		b := encoded(t, `00 53 74 c1 06 02 a1 01 "n" 54 01`)
+		raw, s := parseRaw(t, b), must(ParseSelector("n = 2"))
+		v := Consumer{}.ViewRaw(raw, sentAt())
+		for n := byte(1); n <= 5; n++ {
+			for range 3 {
+				require.Equal(t, Some(n == 2), must(s.Evaluate(v)), "%s, n = %d", name, n)
+			}
+			b[len(b)-1]++
+			next(raw, b)
+		}
+	}
+}

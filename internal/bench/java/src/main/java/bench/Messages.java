@@ -43,6 +43,13 @@ public class Messages {
         return message;
     }
 
+    /** Decodes the whole message, without converting it to what JMS reads. */
+    @Benchmark
+    @Operation("Message/Parse and Parts/{body}/lib=proton-j")
+    public Message parts() {
+        return decode();
+    }
+
     /** Reads header, message id, group id and delivery time, without decoding sections after the properties. */
     @Benchmark
     @Operation("Message/peek/{body}/lib=proton-j")

@@ -1,0 +1,347 @@
+package amqpjms
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/amqpjms/amqpjms/internal/wire"
+)
+
+// Parts returns the whole message, read in one pass: what its producer set, and what its application
+// set. It is the inverse of [Editor.Append]. The error is that of a malformed field, property,
+// annotation or body; the other methods still read the rest.
+//
+// A property or annotation of a JMS type is a plain Go value. One of another type, or with a name
+// that an [Editor] would refuse, is a [Value]; [ValueOf] reads both. Bytes and Values alias the
+// message. Delivery annotations, the footer, and annotations with a number as key are left out. If
+// the consumer's Peer cannot write the message's delay, that of the Stamp has the form it came in.
+func (v View) Parts() (s Stamp, m Message, err error) {
+	p := parts{s: &s, m: &m, from: v.from()}
+	s.Peer = p.from.peer
+	if v.raw != nil {
+		err = p.read(v.raw)
+	} else {
+		err = p.take(v)
+	}
+	if err == nil {
+		err = p.setTimes()
+	}
+	if err != nil {
+		return Stamp{}, Message{}, err
+	}
+	s.Header = s.Header.Explicit(p.from.nodeDefault)
+	m.Properties, m.Annotations = firstOfEach(m.Properties), firstOfEach(m.Annotations)
+	return s, m, nil
+}
+
+// parts collects the results of [View.Parts].
+type parts struct {
+	s    *Stamp
+	m    *Message
+	from *reception
+
+	delays delays
+	expiry number
+}
+
+// take collects the parts of a decoded message. Entries are sorted by name.
+func (p *parts) take(v View) error {
+	s, m, decoded := p.s, p.m, v.message()
+	var to Opt[string]
+	var errs [13]error
+	s.Header, errs[0] = HeaderFrom(decoded.Header)
+	s.MessageID, errs[1] = v.MessageID()
+	s.UserID, errs[2] = v.UserID()
+	to, errs[3] = v.text(FieldTo)
+	s.Destination, errs[4] = v.Destination()
+	m.Type, errs[5] = v.Type()
+	m.ReplyTo, errs[6] = v.ReplyTo()
+	m.CorrelationID, errs[7] = v.CorrelationID()
+	_, errs[8] = v.ContentType()
+	_, errs[9] = v.ContentEncoding()
+	m.GroupID, errs[10] = v.GroupID()
+	m.GroupSeq, errs[11] = v.GroupSeq()
+	m.ReplyToGroupID, errs[12] = v.ReplyToGroupID()
+	s.Address, m.Body = to.v, bodyOf(decoded)
+	m.Body.Annotation = kindByte(numberFrom(m.Body.Annotation))
+	p.delays = delaysOf(decoded, s.Peer.Delay == DelayProperty)
+	p.delays.created = numberFromTime(propertiesOf(decoded).CreationTime)
+	p.expiry = numberFromTime(propertiesOf(decoded).AbsoluteExpiryTime)
+
+	for name, value := range v.ApplicationProperties() {
+		if !v.hidden(name) {
+			m.Properties = append(m.Properties, value.entry(isPlainProperty(name, value.s.typ)))
+		}
+	}
+	for key := range decoded.Annotations {
+		if name, ok := textFrom(key); ok && !ownsAnnotation(name) {
+			value := v.Annotation(name)
+			m.Annotations = append(m.Annotations, value.entry(isJMSType(value.s.typ)))
+		}
+	}
+	byName := func(a, b Entry) int { return strings.Compare(a.Name, b.Name) }
+	slices.SortFunc(m.Properties, byName)
+	slices.SortFunc(m.Annotations, byName)
+	return cmp.Or(errs[:]...)
+}
+
+// read collects the parts of an encoded message.
+func (p *parts) read(raw *RawMessage) error {
+	p.s.Header = raw.Header
+	var own ownAnnotations
+	if err := p.readAnnotations(raw, &own); err != nil {
+		return err
+	}
+	if err := p.readFields(raw, &own); err != nil {
+		return err
+	}
+	if err := p.readProperties(raw, &own); err != nil {
+		return err
+	}
+	for _, form := range delayOrder {
+		if n := own.delays[form].number(); n.isSet() {
+			p.delays.form, p.delays.time = form, n
+			break
+		}
+	}
+	p.m.Body.Annotation = kindByte(own.kind.number())
+	_, err := raw.readBody(&p.m.Body, keepData, decodeSection)
+	return err
+}
+
+// ownAnnotations holds the annotations that become fields of a Stamp or Message.
+type ownAnnotations struct {
+	kind               RawValue
+	to, toType         RawValue
+	replyTo, replyType RawValue
+	delays             [len(delayForms)]RawValue
+}
+
+// named returns the place of an annotation, or nil if the mapping does not own it.
+func (a *ownAnnotations) named(name string) *RawValue {
+	switch name {
+	case AnnotationMessageKind:
+		return &a.kind
+	case AnnotationDestination:
+		return &a.to
+	case annotationToType:
+		return &a.toType
+	case AnnotationReplyTo:
+		return &a.replyTo
+	case annotationReplyType:
+		return &a.replyType
+	}
+	for _, form := range delayOrder {
+		if f := &delayForms[form]; f.name == name && !f.property {
+			return &a.delays[form]
+		}
+	}
+	return nil
+}
+
+func (p *parts) readAnnotations(raw *RawMessage, own *ownAnnotations) error {
+	if raw.MessageAnnotations == nil {
+		return nil
+	}
+	r := wire.NewReader(raw.MessageAnnotations)
+	readSection(&r)
+	outer, n := r.Map()
+	for ; n > 0 && r.Err() == nil; n-- {
+		key, encoded := r.Name(), r.Value()
+		switch place := own.named(string(key)); {
+		case key == nil: // not a symbol
+		case place == nil:
+			v := rawValueOf("annotation", string(key), encoded)
+			if err := cmp.Or(checkSymbol(v.what, v.name), v.err); err != nil {
+				return err
+			}
+			p.m.Annotations = append(p.m.Annotations, v.entry(isJMSType(v.s.typ)))
+		case *place == nil:
+			*place = encoded
+		}
+	}
+	r.Leave(outer)
+	return raw.sectionError(&r, SectionMessageAnnotations)
+}
+
+func (p *parts) readFields(raw *RawMessage, own *ownAnnotations) (err error) {
+	s, m := p.s, p.m
+	s.Destination = p.from.destination
+	r := newTextReader(raw.msg[raw.first:raw.end])
+	var f PropertiesField
+	for i := 0; i < raw.count && r.Err() == nil; i++ {
+		if f = PropertiesField(i); r.Null() {
+			continue
+		}
+		switch f {
+		case FieldMessageID:
+			s.MessageID = r.id()
+		case FieldUserID:
+			s.UserID, err = jmsxUserID(r.Binary())
+		case FieldTo:
+			if s.Address = r.text(); s.Address != "" {
+				s.Destination = p.destination(s.Address, own.to, own.toType)
+			}
+		case FieldSubject:
+			m.Type = Some(r.text())
+		case FieldReplyTo:
+			if address := r.text(); address != "" {
+				m.ReplyTo = p.destination(address, own.replyTo, own.replyType)
+			}
+		case FieldCorrelationID:
+			m.CorrelationID = r.id()
+		case FieldContentType:
+			m.Body.ContentType = r.text()
+		case FieldContentEncoding:
+			m.Body.ContentEncoding = r.text()
+		case FieldAbsoluteExpiryTime:
+			p.expiry = readNumber(&r.Reader)
+		case FieldCreationTime:
+			p.delays.created = readNumber(&r.Reader)
+		case FieldGroupID:
+			m.GroupID = Some(r.text())
+		case FieldGroupSequence:
+			m.GroupSeq = Some(int32(r.Uint()))
+		case FieldReplyToGroupID:
+			m.ReplyToGroupID = Some(r.text())
+		}
+	}
+	if r.Done(); r.Err() != nil {
+		return wireError(f.String(), raw.first, r.Err())
+	}
+	return err
+}
+
+// destination returns the destination of an address, given the two annotations for its kind.
+func (p *parts) destination(address string, annotation, legacy RawValue) Destination {
+	kind := UnknownKind
+	if annotation != nil {
+		a, _ := annotation.scalar()
+		kind = kindFrom(&a)
+	}
+	if kind == UnknownKind && legacy != nil {
+		a, _ := legacy.scalar()
+		kind = kindFromText(&a)
+	}
+	return p.from.peer.destination(address, kind, p.from.destination.Kind)
+}
+
+func (p *parts) readProperties(raw *RawMessage, own *ownAnnotations) error {
+	if raw.ApplicationProperties == nil {
+		return nil
+	}
+	r := newTextReader(raw.ApplicationProperties)
+	readSection(&r.Reader)
+	outer, n := r.Map()
+	entries := make([]Entry, 0, min(n, 32)) // do not trust n for the size
+	for ; n > 0 && r.Err() == nil; n-- {
+		name := r.text()
+		switch t := r.Next(); {
+		case View{at: p.from}.hidden(name):
+			if delay := r.Value(); own.delays[DelayProperty] == nil {
+				own.delays[DelayProperty] = delay
+			}
+		case !isPlainProperty(name, t):
+			v := rawValueOf("property", name, r.Value())
+			if v.err != nil {
+				return v.err
+			}
+			entries = append(entries, Entry{name, v})
+		case t == wire.String:
+			entries = append(entries, Entry{name, r.text()})
+		default:
+			var s scalar
+			s.read(&r.Reader)
+			entries = append(entries, Entry{name, s.value()})
+		}
+	}
+	if len(entries) > 0 {
+		p.m.Properties = entries
+	}
+	r.Leave(outer)
+	return raw.sectionError(&r.Reader, SectionApplicationProperties)
+}
+
+// setTimes sets the times of the stamp, and a form in which its delay can be written.
+func (p *parts) setTimes() (err error) {
+	s := p.s
+	if s.Timestamp, _, err = p.delays.creation(); err != nil {
+		return err
+	}
+	if s.DeliveryTime, err = p.delays.deliveryTime(); err != nil {
+		return err
+	}
+	if s.DeliveryTime > s.Timestamp {
+		s.DeliveryDelay = int64(min(uint64(s.DeliveryTime-s.Timestamp), math.MaxInt64))
+		if form := s.Peer.Delay; !form.written() || delayForms[form].relative && s.Timestamp == 0 {
+			s.Peer.Delay = p.delays.form
+		}
+	}
+	s.Expiration, err = expiration(p.expiry, s.Header.TTL, p.from.received)
+	return err
+}
+
+// kindByte returns x-opt-jms-msg-type as it is sent, or nil if it names no kind.
+func kindByte(n number) any {
+	if kind, _ := messageKind(n); kind.ok {
+		return int8(kind.v)
+	}
+	return nil
+}
+
+// isJMSType reports whether JMS has properties of a type.
+func isJMSType(t wire.Type) bool {
+	switch t {
+	case wire.Boolean, wire.Byte, wire.Short, wire.Int, wire.Long, wire.Float, wire.Double, wire.String:
+		return true
+	}
+	return false
+}
+
+// isPlainProperty reports whether every Editor writes a property unchanged from its Go value.
+func isPlainProperty(name string, t wire.Type) bool {
+	if !isJMSType(t) && t != wire.Null {
+		return false
+	}
+	_, err := Editor{}.PropertyKey(name)
+	return err == nil && (strings.IndexByte(name, '_') < 0 || UnescapePropertyName(name) == name)
+}
+
+// entry returns an Entry with the plain Go value of a scalar, or else with v itself.
+func (v Value) entry(plain bool) Entry {
+	if plain {
+		return Entry{v.name, v.s.value()}
+	}
+	return Entry{v.name, v}
+}
+
+// firstOfEach removes the entries whose name came before, which AMQP forbids [amqp 1.6.23].
+func firstOfEach(entries []Entry) []Entry {
+	if len(entries) < 2 {
+		return entries
+	}
+	var names nameSet
+	return slices.DeleteFunc(entries, func(e Entry) bool { return !names.add(e.Name) })
+}
+
+// A textReader cuts the strings of a section from one copy, instead of allocating each.
+type textReader struct {
+	wire.Reader
+	copied string
+}
+
+func newTextReader(b []byte) textReader { return textReader{wire.NewReader(b), string(b)} }
+
+func (r *textReader) text() string {
+	n := len(readText(&r.Reader))
+	return r.copied[r.Offset()-n : r.Offset()]
+}
+
+func (r *textReader) id() ID {
+	if r.Next() == wire.String {
+		return ID{kind: idString, text: r.text()}
+	}
+	return readID(&r.Reader)
+}
