@@ -923,3 +923,23 @@ func FuzzParseAttach(f *testing.F) {
 		}
 	})
 }
+
+// Capabilities are never dropped silently.
+func TestParseAttachCapabilities(t *testing.T) {
+	for _, row := range []struct{ rule, capabilities, err string }{
+		{"array of symbols", `e0 08 01 a3 05 "topic"`, ""},
+		{"array of strings", `e0 08 01 a1 05 "topic"`, ""},
+		{"one string", `a1 05 "topic"`, ""},
+		{"array of ints", `e0 03 01 54 01`, "got int, want symbol"},
+		{"last one malformed", `e0 0a 02 a3 05 "topic" 01 ff`, "not ASCII"},
+	} {
+		fields := encoded(t, `a1 01 "n" 43 41 40 40 40 40 40 40 40 40 40 `+row.capabilities)
+		l, err := ParseAttach(append([]byte{0, 0x53, 0x12, 0xc0, byte(1 + len(fields)), 13}, fields...))
+		if row.err != "" {
+			require.ErrorContains(t, err, row.err, row.rule)
+			continue
+		}
+		require.NoError(t, err, row.rule)
+		require.Equal(t, []string{"topic"}, l.DesiredCapabilities, row.rule)
+	}
+}

@@ -671,14 +671,32 @@ func (r *Reader) Map() (outer Outer, pairs int) {
 }
 
 // Array enters an array. It returns the constructor of its elements, a format code with optional
-// descriptors, their count, and the argument for [Reader.Leave] [amqp 1.6.24]. Elements without
-// data may be as many as the array has bytes. Read the elements with [Reader.Element].
+// descriptors, their count, and the argument for [Reader.Leave] [amqp 1.6.24]. Read the elements
+// with [Reader.Element]. Their count exceeds the array's bytes only within [mostEmpty].
 func (r *Reader) Array() (outer Outer, constructor []byte, n int) {
 	count := r.off + 2 // offset of the count
 	if r.Len() > 0 && r.b[r.off] == codeArray32 {
 		count = r.off + 5
 	}
 	outer, n = r.enter(codeArray8, math.MaxInt)
+	if constructor = r.constructor(n, count); constructor == nil {
+		n = 0
+	}
+	return outer, constructor, n
+}
+
+// mostEmpty returns how many elements without data an array can have in any case. AMQP has no limit,
+// but this one keeps four bytes from decoding to more than 256.
+func mostEmpty(code byte) int {
+	if typeOf(code) == Boolean {
+		return 255
+	}
+	return 32
+}
+
+// constructor reads the constructor of an array of n elements, whose count is at an offset. It
+// returns nil on error.
+func (r *Reader) constructor(n, count int) []byte {
 	start := r.off
 	for described := 1; r.Next() == Described; described++ {
 		if described+r.depth > MaxDepth {
@@ -694,15 +712,15 @@ func (r *Reader) Array() (outer Outer, constructor []byte, n int) {
 	}
 	most := r.Len()
 	if sizes[elem] == 0 {
-		most += r.off - start
+		most = max(len(r.b)-start, mostEmpty(elem))
 	}
 	if uint(n) > uint(most) {
 		r.tooMany(count)
 	}
 	if r.err != nil {
-		return outer, nil, 0
+		return nil
 	}
-	return outer, r.Since(start), n
+	return r.Since(start)
 }
 
 // ElementType returns the type of elements with a constructor, or Described if it has descriptors.
@@ -852,21 +870,38 @@ func (r *Reader) Value() []byte {
 	return r.Since(start)
 }
 
-// Symbols reads an array of symbols, or a single one [amqp 1.7].
+// Text reads a string or a symbol.
+func (r *Reader) Text() []byte {
+	if r.Next() == Symbol {
+		return r.Symbol()
+	}
+	return r.String()
+}
+
+// Symbols reads an array of symbols, or a single one [amqp 1.7]. It accepts strings too.
 func (r *Reader) Symbols() []string {
 	if r.Next() != Array {
-		return []string{string(r.Symbol())}
+		return []string{r.symbolOrString()}
 	}
 	outer, constructor, n := r.Array()
-	symbols := make([]string, 0, n) // never more than there are bytes
-	for range n {
+	symbols := make([]string, 0, min(n, r.Len()))
+	for ; n > 0 && r.err == nil; n-- {
+		at := r.off
 		e := r.Element(constructor)
-		s := string(e.Symbol())
-		if e.Err() != nil {
-			break
+		if symbols = append(symbols, e.symbolOrString()); e.err != nil {
+			r.Fail(at, e.err.Err)
 		}
-		symbols = append(symbols, s)
 	}
-	r.Leave(outer)
+	if r.Leave(outer); r.err != nil {
+		return nil
+	}
 	return symbols
+}
+
+// symbolOrString is like Text, but its error asks for a symbol.
+func (r *Reader) symbolOrString() string {
+	if r.Next() == String {
+		return string(r.String())
+	}
+	return string(r.Symbol())
 }

@@ -1,0 +1,73 @@
+package wire
+
+// Walk reads one value of any type like [Reader.Skip], but also checks the format codes, sizes and
+// counts of everything inside it. Described values count for [MaxDepth]. It copies nothing.
+func (r *Reader) Walk() {
+	if r.Next() != Described {
+		r.walkData(r.code())
+		return
+	}
+	if r.depth >= MaxDepth {
+		r.Fail(r.off, errDepth)
+		return
+	}
+	r.off++
+	r.depth++
+	r.Walk() // the descriptor
+	r.Walk()
+	r.depth--
+}
+
+// walkData is Walk for what follows a format code, or for an element of an array.
+func (r *Reader) walkData(code byte) {
+	switch size, t := sizes[code], typeOf(code); {
+	case size == undefined:
+		r.Fail(r.off-1, undefinedCode(code))
+	case size < size8:
+		r.take(int(size))
+	case t == Array:
+		at := r.off
+		outer, n := r.enterData(code)
+		for constructor := r.constructor(n, at); n > 0 && r.err == nil; n-- {
+			r.walkData(constructor[len(constructor)-1])
+		}
+		r.Leave(outer)
+	case t == List || t == Map:
+		outer, n := r.enterData(code)
+		for ; n > 0 && r.err == nil; n-- {
+			r.Walk()
+		}
+		r.Leave(outer)
+	default:
+		r.take(r.size(code))
+	}
+}
+
+// enterData enters a list, map or array at its size, and returns its count.
+func (r *Reader) enterData(code byte) (outer Outer, n int) {
+	if r.depth >= MaxDepth {
+		r.Fail(r.off, errDepth)
+	}
+	size := r.size(code)
+	if size > r.Len() {
+		r.short()
+		return 0, 0
+	}
+	count := r.off
+	outer, r.b = Outer(len(r.b)), r.b[:r.off+size]
+	r.depth++
+	if sizes[code] == size8 {
+		n = int(r.take1())
+	} else {
+		n = int(r.take4())
+	}
+	switch t := typeOf(code); {
+	case t != Array && uint(n) > uint(r.Len()):
+		r.tooMany(count)
+	case t == Map && n%2 != 0:
+		r.Fail(r.off, errOddMap)
+	default:
+		return outer, n
+	}
+	return outer, 0
+}
