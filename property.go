@@ -10,14 +10,15 @@ import (
 	"unicode/utf8"
 
 	"github.com/amqpjms/amqpjms/internal/java"
+	"github.com/amqpjms/amqpjms/internal/selector"
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
-// A jmsField describes a field that JMS treats as a property: its name, and how to get, set and
+// A jmsField describes a field that JMS treats as a property: its name, and how to set and
 // remove it.
 type jmsField struct {
 	name   string
-	get    func(v View) Value
+	id     selector.Field
 	listed bool // PropertyNames lists it; false for JMS's header fields
 
 	// Setters. Both text and number are nil if the field is read-only, with the reason in unset.
@@ -38,95 +39,54 @@ type fieldSettings struct {
 	TTL                          Opt[uint32]
 }
 
-// jmsFields lists all fields that JMS treats as properties. JMS's header fields read as in
-// selectors [jms 3.8.1.1].
-var jmsFields = [...]jmsField{
-	{name: "JMSXDeliveryCount", listed: true, unset: "cannot be set or removed",
-		get: func(v View) Value { return integerValue(wire.Int, int64(v.DeliveryCount()), nil) }},
-	{name: "JMSXGroupID", listed: true, text: func(f *fieldSettings) *Opt[string] { return &f.GroupID },
-		get: func(v View) Value { return textValue(v.GroupID()) }},
-	{name: "JMSXGroupSeq", listed: true, want: "not an integer from -2^31 to 2^31-1",
+// jmsFields says how to set each field. Package selector has their names, and readField their values.
+var jmsFields = withNames([]jmsField{
+	selector.JMSXGroupID:     {text: func(f *fieldSettings) *Opt[string] { return &f.GroupID }},
+	selector.ReplyToGroupID:  {text: func(f *fieldSettings) *Opt[string] { return &f.ReplyToGroupID }},
+	selector.ContentType:     {ascii: true, text: func(f *fieldSettings) *Opt[string] { return &f.ContentType }},
+	selector.ContentEncoding: {ascii: true, text: func(f *fieldSettings) *Opt[string] { return &f.ContentEncoding }},
+	selector.JMSXGroupSeq: {want: "not an integer from -2^31 to 2^31-1",
 		number: func(f *fieldSettings, n int64) bool {
 			f.GroupSeq = Some(int32(n))
 			return n == int64(int32(n))
 		},
-		remove: func(f *fieldSettings) { f.GroupSeq = Opt[int32]{} },
-		get: func(v View) Value {
-			seq, err := v.GroupSeq()
-			n, ok := seq.Get()
-			if !ok && err == nil {
-				return Value{}
-			}
-			return integerValue(wire.Int, int64(n), err)
-		}},
-	{name: "JMSXUserID", listed: true, unset: "cannot be set or removed: set Producer.UserID",
-		get: func(v View) Value {
-			user, err := v.UserID()
-			return scalarValue(scalar{typ: wire.String, text: user}, user != "", err)
-		}},
-	{name: "JMS_AMQP_TTL", listed: true, want: "not an integer from 0 to 2^32-1",
+		remove: func(f *fieldSettings) { f.GroupSeq = Opt[int32]{} }},
+	selector.TTL: {want: "not an integer from 0 to 2^32-1",
 		number: func(f *fieldSettings, n int64) bool {
 			f.TTL = Some(uint32(n))
 			return n == int64(uint32(n))
 		},
-		remove: func(f *fieldSettings) { f.TTL = Some[uint32](0) },
-		get:    func(View) Value { return Value{} }}, // absent in received messages
-	{name: "JMS_AMQP_REPLY_TO_GROUP_ID", listed: true, text: func(f *fieldSettings) *Opt[string] { return &f.ReplyToGroupID },
-		get: func(v View) Value { return textValue(v.ReplyToGroupID()) }},
-	{name: "JMS_AMQP_CONTENT_TYPE", listed: true, ascii: true, text: func(f *fieldSettings) *Opt[string] { return &f.ContentType },
-		get: func(v View) Value { return textValue(v.ContentType()) }},
-	{name: "JMS_AMQP_CONTENT_ENCODING", listed: true, ascii: true, text: func(f *fieldSettings) *Opt[string] { return &f.ContentEncoding },
-		get: func(v View) Value { return textValue(v.ContentEncoding()) }},
-	{name: "JMS_AMQP_TYPED_ENCODING", listed: true, unset: "cannot be set or removed: SetObject and SetJavaObject decide",
-		get: func(v View) Value {
-			b, err := v.bodyWith()
-			return scalarValue(scalar{typ: wire.Boolean, bits: 1}, err == nil && b.Typed(), nil) // an error is reported by the body
-		}},
+		remove: func(f *fieldSettings) { f.TTL = Some[uint32](0) }},
+	selector.JMSXDeliveryCount: {unset: "cannot be set or removed"},
+	selector.JMSXUserID:        {unset: "cannot be set or removed: set Producer.UserID"},
+	selector.TypedEncoding:     {unset: "cannot be set or removed: SetObject and SetJavaObject decide"},
 
-	{name: "JMSMessageID", unset: "a Producer sets it", get: func(v View) Value {
-		id, err := v.MessageID()
-		return scalarValue(scalar{typ: wire.String, text: id.JMSMessageID()}, !id.IsZero(), err)
-	}},
-	{name: "JMSCorrelationID", unset: "use Editor.SetCorrelationID", get: func(v View) Value {
-		id, err := v.CorrelationID()
-		return scalarValue(scalar{typ: wire.String, text: id.JMSCorrelationID()}, !id.IsZero(), err)
-	}},
-	{name: "JMSDestination", unset: "set Producer.Destination", get: func(v View) Value { return addressValue(v.Destination()) }},
-	{name: "JMSReplyTo", unset: "use Editor.SetReplyTo", get: func(v View) Value { return addressValue(v.ReplyTo()) }},
-	{name: "JMSDeliveryMode", unset: "set Producer.Mode", get: func(v View) Value { return textValue(Some(v.DeliveryMode().String()), nil) }},
-	{name: "JMSPriority", unset: "set Producer.Priority", get: func(v View) Value { return integerValue(wire.Int, int64(v.Priority()), nil) }},
-	{name: "JMSRedelivered", unset: "brokers set it", get: func(v View) Value {
-		return scalarValue(scalar{typ: wire.Boolean, bits: bit(v.Redelivered())}, true, nil)
-	}},
-	{name: "JMSType", unset: "use Editor.SetType", get: func(v View) Value { return textValue(v.Type()) }},
-	{name: "JMSTimestamp", unset: "a Producer sets it", get: func(v View) Value { return longValue(v.Timestamp()) }},
-	{name: "JMSExpiration", unset: "set Producer.TimeToLive", get: func(v View) Value { return longValue(v.Expiration()) }},
-	{name: "JMSDeliveryTime", unset: "set Producer.DeliveryDelay", get: func(v View) Value { return longValue(v.DeliveryTime()) }},
-}
+	selector.JMSMessageID:     {unset: "a Producer sets it"},
+	selector.JMSCorrelationID: {unset: "use Editor.SetCorrelationID"},
+	selector.JMSDestination:   {unset: "set Producer.Destination"},
+	selector.JMSReplyTo:       {unset: "use Editor.SetReplyTo"},
+	selector.JMSDeliveryMode:  {unset: "set Producer.Mode"},
+	selector.JMSPriority:      {unset: "set Producer.Priority"},
+	selector.JMSRedelivered:   {unset: "brokers set it"},
+	selector.JMSType:          {unset: "use Editor.SetType"},
+	selector.JMSTimestamp:     {unset: "a Producer sets it"},
+	selector.JMSExpiration:    {unset: "set Producer.TimeToLive"},
+	selector.JMSDeliveryTime:  {unset: "set Producer.DeliveryDelay"},
+})
 
-func textValue(s Opt[string], err error) Value {
-	return scalarValue(scalar{typ: wire.String, text: s.v}, s.ok, err)
-}
-
-func integerValue(t wire.Type, n int64, err error) Value {
-	return scalarValue(scalar{typ: t, bits: uint64(n)}, true, err)
-}
-
-func longValue(n int64, err error) Value { return integerValue(wire.Long, n, err) }
-
-func addressValue(d Destination, err error) Value {
-	return scalarValue(scalar{typ: wire.String, text: d.Name}, !d.IsZero(), err)
+// withNames completes fields from their indexes, and drops the unused one of selector.Property.
+func withNames(fields []jmsField) []jmsField {
+	for i := range fields {
+		f, id := &fields[i], selector.Field(i)
+		f.id, f.name, f.listed = id, id.String(), !selector.IsHeader(id.String())
+	}
+	return fields[1:]
 }
 
 // fieldOf returns the field with a property's name, or nil.
 func fieldOf(name string) *jmsField {
-	if !strings.HasPrefix(name, "JMS") {
-		return nil
-	}
-	for i := range jmsFields {
-		if jmsFields[i].name == name {
-			return &jmsFields[i]
-		}
+	if id := selector.FieldOf(name); id != selector.Property {
+		return &jmsFields[id-1]
 	}
 	return nil
 }
@@ -141,9 +101,107 @@ func propertyField(name string) *jmsField {
 
 // read returns the field as a property.
 func (f *jmsField) read(v View) Value {
-	p := f.get(v)
+	var s scalar
+	err := v.readField(f.id, &s)
+	if s.data != nil { // the Value outlives the message's bytes
+		s.text, s.data = string(s.data), nil
+	}
+	p := scalarValue(s, s.typ != wire.None, err)
 	p.what, p.name = "property", f.name
 	return p
+}
+
+// readField reads a field into s, for properties and selectors alike [jms 3.8.1.1]. If the field is
+// absent, s stays zero. Text can alias the message.
+func (v View) readField(f selector.Field, s *scalar) error {
+	switch f {
+	case selector.JMSType:
+		return v.readText(FieldSubject, s)
+	case selector.JMSXGroupID:
+		return v.readText(FieldGroupID, s)
+	case selector.ReplyToGroupID:
+		return v.readText(FieldReplyToGroupID, s)
+	case selector.ContentType:
+		return v.readText(FieldContentType, s)
+	case selector.ContentEncoding:
+		return v.readText(FieldContentEncoding, s)
+	case selector.JMSTimestamp:
+		return s.setLong(v.Timestamp())
+	case selector.JMSExpiration:
+		return s.setLong(v.Expiration())
+	case selector.JMSDeliveryTime:
+		return s.setLong(v.DeliveryTime())
+	case selector.JMSMessageID:
+		id, err := v.MessageID()
+		s.setText(id.JMSMessageID(), !id.IsZero())
+		return err
+	case selector.JMSCorrelationID:
+		id, err := v.CorrelationID()
+		s.setText(id.JMSCorrelationID(), !id.IsZero())
+		return err
+	case selector.JMSDestination:
+		d, err := v.Destination()
+		s.setText(d.Name, !d.IsZero())
+		return err
+	case selector.JMSReplyTo:
+		d, err := v.ReplyTo()
+		s.setText(d.Name, !d.IsZero())
+		return err
+	case selector.JMSXGroupSeq:
+		seq, err := v.GroupSeq()
+		if n, ok := seq.Get(); ok {
+			s.typ, s.bits = wire.Int, uint64(n)
+		}
+		return err
+	case selector.JMSXUserID:
+		user, err := v.userID()
+		if err == nil && !utf8.Valid(user) {
+			_, err = jmsxUserID(user)
+		} else if len(user) > 0 {
+			s.typ, s.data = wire.String, user
+		}
+		return err
+	case selector.JMSDeliveryMode:
+		s.setText(v.DeliveryMode().String(), true)
+	case selector.JMSPriority:
+		s.typ, s.bits = wire.Int, uint64(v.Priority())
+	case selector.JMSXDeliveryCount:
+		s.typ, s.bits = wire.Int, uint64(v.DeliveryCount())
+	case selector.JMSRedelivered:
+		s.typ, s.bits = wire.Boolean, bit(v.Redelivered())
+	case selector.TypedEncoding:
+		if b, err := v.bodyWith(); err == nil && b.Typed() { // an error is reported by the body
+			s.typ, s.bits = wire.Boolean, 1
+		}
+	case selector.TTL: // absent in received messages
+	}
+	return nil
+}
+
+// readText is readField for a string or symbol of the properties section.
+func (v View) readText(f PropertiesField, s *scalar) error {
+	if v.raw == nil {
+		text, err := v.text(f)
+		s.setText(text.Get())
+		return err
+	}
+	b, ok, err := v.raw.text(f)
+	if ok {
+		s.typ, s.data = wire.String, b
+	}
+	return err
+}
+
+func (s *scalar) setText(text string, exists bool) {
+	if exists {
+		s.typ, s.text = wire.String, text
+	}
+}
+
+// setLong takes the results of a getter, and passes its error on.
+func (s *scalar) setLong(n int64, err error) error {
+	s.typ, s.bits = wire.Long, uint64(n)
+	return err
 }
 
 // set sets the field. nil removes a string.
@@ -247,7 +305,7 @@ func (v View) hidden(name string) bool {
 func (v View) PropertyNames() ([]string, error) {
 	var names []string
 	for i := range jmsFields {
-		if f := &jmsFields[i]; f.listed && f.get(v).exists {
+		if f := &jmsFields[i]; f.listed && f.read(v).exists {
 			names = append(names, f.name)
 		}
 	}
@@ -255,7 +313,7 @@ func (v View) PropertyNames() ([]string, error) {
 		if name == "" && p.err != nil {
 			return nil, p.err
 		}
-		if f := fieldOf(name); f != nil && !f.get(v).exists || v.hidden(name) {
+		if f := fieldOf(name); f != nil && !f.read(v).exists || v.hidden(name) {
 			continue
 		}
 		names = append(names, name)

@@ -32,7 +32,7 @@ type parsedSelector struct {
 // the extensions of single brokers: % as an operator, comments, functions. testdata/deviations.md
 // lists the differences between brokers. The cost is linear in len(text).
 func ParseSelector(text string) (Selector, error) {
-	expr, err := selector.Parse(text)
+	expr, err := selector.Parse(text, propertyScheduledDelay) // a View may hide it
 	if err != nil {
 		var e *selector.Error
 		errors.As(err, &e)
@@ -59,7 +59,7 @@ func (s Selector) String() string {
 // selector names, each at most once, and never the body. It returns false if it cannot read one that
 // it needs; [Selector.Evaluate] returns the error. For an encoded message it allocates nothing, and
 // from the third evaluation on the same View it finds values that earlier ones needed without reading
-// them again.
+// them again. The exception is JMS_AMQP_TYPED_ENCODING, which needs the type of the body.
 //
 // The result is always the same for the same bytes, as [Groups.Open] requires. Only
 // JMSXDeliveryCount changes while a message is in a queue: see there.
@@ -74,9 +74,7 @@ func (s Selector) Matches(v View) bool {
 func (s Selector) Evaluate(v View) (Opt[bool], error) {
 	t, broken := s.evaluate(v)
 	if broken >= 0 {
-		at := v.from() // copy it to the heap, so that the original can stay on the stack
-		v.at = &reception{peer: at.peer, destination: at.destination, nodeDefault: at.nodeDefault, received: at.received}
-		_, err := selectorValue(v.selectorProperty(s.parsed.expr.Names()[broken]))
+		_, err := selectorValue(v.Property(s.parsed.expr.Names()[broken].Text))
 		return Opt[bool]{}, err
 	}
 	return optOf(t), nil
@@ -109,14 +107,6 @@ func optOf(t selector.Truth) Opt[bool] {
 	return Some(t == selector.True)
 }
 
-// selectorProperty returns the value of a name.
-func (v View) selectorProperty(n selector.Name) Value {
-	if n.Field == selector.Property {
-		return v.ApplicationProperty(n.Text)
-	}
-	return fieldOf(n.Text).read(v)
-}
-
 // selectorValue converts a value for selectors. It returns an error if the value cannot be read.
 func selectorValue(v Value) (selector.Value, error) {
 	switch {
@@ -124,30 +114,33 @@ func selectorValue(v Value) (selector.Value, error) {
 		return selector.OfBroken(), v.err
 	case !v.exists:
 		return selector.OfNull(), nil
+	case !utf8.ValidString(v.s.text): // the reader has checked encoded text
+		return selector.OfBroken(), v.wrong(quote(v.s.text), errNotUTF8.Error())
+	case v.s.isText(): // copied, as the caller may reuse its bytes for the next value
+		return selector.OfString(v.s.string()), nil
 	}
-	switch s := &v.s; s.typ {
+	return selectorScalar(&v.s), nil
+}
+
+// selectorScalar converts a scalar that is not text.
+func selectorScalar(s *scalar) selector.Value {
+	switch s.typ {
 	case wire.Null:
-		return selector.OfNull(), nil
+		return selector.OfNull()
 	case wire.Boolean:
-		return selector.OfBool(s.bits != 0), nil
+		return selector.OfBool(s.bits != 0)
 	case wire.Byte, wire.Short, wire.Int, wire.Ubyte, wire.Ushort:
-		return selector.OfInt(int32(s.bits)), nil
+		return selector.OfInt(int32(s.bits))
 	case wire.Long, wire.Uint, wire.Timestamp:
-		return selector.OfLong(int64(s.bits)), nil
+		return selector.OfLong(int64(s.bits))
 	case wire.Ulong:
-		return selector.OfUlong(s.bits), nil
+		return selector.OfUlong(s.bits)
 	case wire.Float:
-		return selector.OfFloat(float32(math.Float64frombits(s.bits))), nil
+		return selector.OfFloat(float32(math.Float64frombits(s.bits)))
 	case wire.Double:
-		return selector.OfDouble(math.Float64frombits(s.bits)), nil
-	case wire.String, wire.Symbol, wire.Char, wire.UUID:
-		text := s.string()
-		if v.wire == nil && !utf8.ValidString(text) { // the reader has checked encoded text
-			return selector.OfBroken(), v.wrong(quote(text), errNotUTF8.Error())
-		}
-		return selector.OfString(text), nil
+		return selector.OfDouble(math.Float64frombits(s.bits))
 	}
-	return selector.OfOther(), nil
+	return selector.OfOther()
 }
 
 // evaluate returns the value of the condition, and the index of a name that cannot be read, or -1.
@@ -159,21 +152,18 @@ func (s Selector) evaluate(v View) (selector.Truth, int) {
 	if v.raw == nil {
 		names := s.parsed.expr.Names()
 		return s.parsed.expr.Eval(nil, func(n int) selector.Value {
-			switch name := names[n]; name.Field {
-			case selector.Property:
-				p, ok := v.message().ApplicationProperties[name.Text]
-				x, _ := selectorValue(applicationProperty(name.Text, p, ok))
-				return x
-			case selector.JMSMessageID, selector.JMSCorrelationID:
-				return v.selectorID(name.Field)
-			default:
-				return v.selectorField(name.Field)
+			name := &names[n]
+			if name.Field != selector.Property {
+				return v.selectorField(name)
 			}
+			p, ok := v.message().ApplicationProperties[name.Text]
+			x, _ := selectorValue(applicationProperty(name.Text, p, ok))
+			return x
 		})
 	}
 	var scratch *[]byte
 	t, broken := s.parsed.expr.Eval(v.cache(), func(n int) selector.Value {
-		switch field := s.parsed.expr.Names()[n].Field; field {
+		switch name := &s.parsed.expr.Names()[n]; name.Field {
 		case selector.Property:
 			if v.raw.ApplicationProperties == nil {
 				return selector.OfNull()
@@ -183,9 +173,9 @@ func (s Selector) evaluate(v View) (selector.Truth, int) {
 			if scratch == nil {
 				scratch = s.parsed.buffer()
 			}
-			return v.raw.selectorID(field, scratch)
+			return v.raw.selectorID(name.Field, scratch)
 		default:
-			return v.selectorField(field)
+			return v.selectorField(name)
 		}
 	})
 	if scratch != nil {
@@ -251,88 +241,22 @@ func (m *RawMessage) selectorID(field selector.Field, scratch *[]byte) selector.
 	return selector.OfText(b[start:])
 }
 
-// selectorID returns the JMS string of an id of a Message.
-func (v View) selectorID(field selector.Field) selector.Value {
-	id, err := v.MessageID()
-	text := id.JMSMessageID
-	if field == selector.JMSCorrelationID {
-		id, err = v.CorrelationID()
-		text = id.JMSCorrelationID
+// selectorField returns the value of a name that is not an ordinary application property.
+func (v View) selectorField(name *selector.Name) selector.Value {
+	if name.Field == selector.Separate {
+		x, _ := selectorValue(v.Property(name.Text))
+		return x
 	}
-	switch {
+	var s scalar
+	switch err := v.readField(name.Field, &s); {
 	case err != nil:
 		return selector.OfBroken()
-	case id.IsZero():
+	case s.data != nil:
+		return selector.OfText(s.data)
+	case s.typ == wire.String:
+		return selector.OfString(s.text)
+	case s.typ == wire.None:
 		return selector.OfNull()
 	}
-	return selector.OfString(text())
-}
-
-// selectorField returns any other field. It gives the same values as jmsFields, which
-// TestSelectorCases checks, without copying text.
-func (v View) selectorField(field selector.Field) selector.Value {
-	switch field {
-	case selector.JMSDeliveryMode:
-		return selector.OfString(v.DeliveryMode().String())
-	case selector.JMSPriority:
-		return selector.OfInt(int32(v.Priority()))
-	case selector.JMSTimestamp:
-		ms, err := v.Timestamp()
-		if err != nil {
-			return selector.OfBroken()
-		}
-		return selector.OfLong(ms)
-	case selector.JMSType:
-		return v.selectorText(FieldSubject)
-	case selector.JMSXGroupID:
-		return v.selectorText(FieldGroupID)
-	case selector.JMSXGroupSeq:
-		seq, err := v.GroupSeq()
-		switch n, ok := seq.Get(); {
-		case err != nil:
-			return selector.OfBroken()
-		case ok:
-			return selector.OfInt(n)
-		}
-	case selector.JMSXUserID:
-		user, err := v.userID()
-		switch {
-		case err != nil || !utf8.Valid(user):
-			return selector.OfBroken()
-		case len(user) > 0:
-			return selector.OfText(user)
-		}
-	case selector.JMSXDeliveryCount:
-		return selector.OfInt(v.DeliveryCount())
-	case selector.ContentType:
-		return v.selectorText(FieldContentType)
-	case selector.ContentEncoding:
-		return v.selectorText(FieldContentEncoding)
-	case selector.ReplyToGroupID:
-		return v.selectorText(FieldReplyToGroupID)
-	}
-	return selector.OfNull() // and JMS_AMQP_TTL, which no received message has
-}
-
-// selectorText returns a string or symbol field.
-func (v View) selectorText(f PropertiesField) selector.Value {
-	if v.raw == nil {
-		s, err := v.text(f)
-		text, ok := s.Get()
-		switch {
-		case err != nil:
-			return selector.OfBroken()
-		case !ok:
-			return selector.OfNull()
-		}
-		return selector.OfString(text)
-	}
-	b, ok, err := v.raw.text(f)
-	switch {
-	case err != nil:
-		return selector.OfBroken()
-	case !ok:
-		return selector.OfNull()
-	}
-	return selector.OfText(b)
+	return selectorScalar(&s)
 }

@@ -318,7 +318,10 @@ func TestSelectorAllocates(t *testing.T) {
 		s := parseSelector(t, text)
 		for _, raw := range []*RawMessage{typical, withID} {
 			v := Consumer{}.ViewRaw(raw, time.Time{})
-			n := testing.AllocsPerRun(100, func() { s.Matches(v) })
+			n := testing.AllocsPerRun(100, func() {
+				s.Matches(v)
+				s.Matches(Consumer{}.ViewRaw(raw, time.Time{}))
+			})
 			if raceEnabled && raw == withID { // needs pooled scratch space
 				continue
 			}
@@ -488,9 +491,6 @@ func FuzzSelectorMatches(f *testing.F) {
 		v := Consumer{NodeDefault: Persistent}.ViewRaw(&raw, time.Time{})
 		got, err := s.Evaluate(v)
 		require.Equal(t, got.Or(false), s.Matches(v))
-		if strings.Contains(text, "JMS_AMQP_TYPED_ENCODING") { // a property of a View, not of selectors
-			return
-		}
 		byName, nameErr := s.EvaluateFunc(v.Property)
 		require.Equal(t, got, byName, "%v, %v", err, nameErr)
 		require.Equal(t, err == nil, nameErr == nil, "%v, %v", err, nameErr)

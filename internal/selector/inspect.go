@@ -112,13 +112,10 @@ func (e *Expr) operand(n *node) Operand {
 	switch {
 	case n.kind == nodeName:
 		name := e.names[n.name]
-		switch name.Field {
-		case Property:
-			return Operand{Name: name}
-		case JMSPriority, JMSTimestamp, JMSXGroupSeq, JMSXDeliveryCount, TTL:
-			return Operand{Name: name, Type: numberType.String()}
+		if t := fields[name.Field].typ; t != anyType {
+			return Operand{Name: name, Type: t.String()}
 		}
-		return Operand{Name: name, Type: stringType.String()}
+		return Operand{Name: name}
 	case n.typ == stringType:
 		return stringOperand(n.value.str)
 	case concatenates(n):

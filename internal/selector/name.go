@@ -2,7 +2,7 @@ package selector
 
 import "strings"
 
-// A Field is a message field that selectors can name. The zero Field is Property, an application
+// A Field is a message field that has a name in JMS. The zero Field is Property, an application
 // property.
 type Field uint8
 
@@ -18,11 +18,50 @@ const (
 	JMSXGroupSeq
 	JMSXUserID
 	JMSXDeliveryCount
-	ContentType     // JMS_AMQP_CONTENT_TYPE
-	ContentEncoding // JMS_AMQP_CONTENT_ENCODING
-	ReplyToGroupID  // JMS_AMQP_REPLY_TO_GROUP_ID
-	TTL             // JMS_AMQP_TTL, absent in received messages
+	ContentType
+	ContentEncoding
+	ReplyToGroupID
+	TTL
+	TypedEncoding
+	JMSDestination
+	JMSReplyTo
+	JMSRedelivered
+	JMSExpiration
+	JMSDeliveryTime
+
+	Separate // an application property that is asked for by itself; see [Parse]
 )
+
+// fields is the table of JMS's names, for selectors and for properties. Selectors cannot use those
+// without a type [jms 3.8.1.1].
+var fields = [Separate + 1]struct {
+	name string
+	typ  typ
+}{
+	JMSDeliveryMode:   {"JMSDeliveryMode", stringType},
+	JMSPriority:       {"JMSPriority", numberType},
+	JMSTimestamp:      {"JMSTimestamp", numberType},
+	JMSMessageID:      {"JMSMessageID", stringType},
+	JMSCorrelationID:  {"JMSCorrelationID", stringType},
+	JMSType:           {"JMSType", stringType},
+	JMSXGroupID:       {"JMSXGroupID", stringType},
+	JMSXGroupSeq:      {"JMSXGroupSeq", numberType},
+	JMSXUserID:        {"JMSXUserID", stringType},
+	JMSXDeliveryCount: {"JMSXDeliveryCount", numberType},
+	ContentType:       {"JMS_AMQP_CONTENT_TYPE", stringType},
+	ContentEncoding:   {"JMS_AMQP_CONTENT_ENCODING", stringType},
+	ReplyToGroupID:    {"JMS_AMQP_REPLY_TO_GROUP_ID", stringType},
+	TTL:               {"JMS_AMQP_TTL", numberType},
+	TypedEncoding:     {"JMS_AMQP_TYPED_ENCODING", conditionType},
+	JMSDestination:    {name: "JMSDestination"},
+	JMSReplyTo:        {name: "JMSReplyTo"},
+	JMSRedelivered:    {name: "JMSRedelivered"},
+	JMSExpiration:     {name: "JMSExpiration"},
+	JMSDeliveryTime:   {name: "JMSDeliveryTime"},
+}
+
+// String returns the field's name in JMS.
+func (f Field) String() string { return fields[f].name }
 
 // A Name is a name in a selector.
 type Name struct {
@@ -31,40 +70,19 @@ type Name struct {
 	key   uint64
 }
 
-// fieldOf returns the field for a name, and false if selectors cannot use that name [jms 3.8.1.1].
-func fieldOf(name string) (Field, bool) {
-	if !strings.HasPrefix(name, "JMS") {
-		return Property, true
+// FieldOf returns the field with a name, or Property.
+func FieldOf(name string) Field {
+	if strings.HasPrefix(name, "JMS") {
+		for f := range fields {
+			if fields[f].name == name {
+				return Field(f)
+			}
+		}
 	}
-	switch name {
-	case "JMSDeliveryMode":
-		return JMSDeliveryMode, true
-	case "JMSPriority":
-		return JMSPriority, true
-	case "JMSTimestamp":
-		return JMSTimestamp, true
-	case "JMSMessageID":
-		return JMSMessageID, true
-	case "JMSCorrelationID":
-		return JMSCorrelationID, true
-	case "JMSType":
-		return JMSType, true
-	case "JMSXGroupID":
-		return JMSXGroupID, true
-	case "JMSXGroupSeq":
-		return JMSXGroupSeq, true
-	case "JMSXUserID":
-		return JMSXUserID, true
-	case "JMSXDeliveryCount":
-		return JMSXDeliveryCount, true
-	case "JMS_AMQP_CONTENT_TYPE":
-		return ContentType, true
-	case "JMS_AMQP_CONTENT_ENCODING":
-		return ContentEncoding, true
-	case "JMS_AMQP_REPLY_TO_GROUP_ID":
-		return ReplyToGroupID, true
-	case "JMS_AMQP_TTL":
-		return TTL, true
-	}
-	return Property, strings.HasPrefix(name, "JMSX") || strings.HasPrefix(name, "JMS_")
+	return Property
+}
+
+// IsHeader reports whether JMS reserves a name for header fields, which are not properties [jms 3.8.1.1].
+func IsHeader(name string) bool {
+	return strings.HasPrefix(name, "JMS") && !strings.HasPrefix(name, "JMSX") && !strings.HasPrefix(name, "JMS_")
 }

@@ -87,8 +87,9 @@ type parser struct {
 	index map[string]int32 // indexes of names, if there are many
 }
 
-// Parse parses a selector. The error is an *[Error].
-func Parse(text string) (*Expr, error) {
+// Parse parses a selector. The error is an *[Error]. The application properties in separate are
+// never taken from [OfProperties] or a [Cache].
+func Parse(text string, separate ...string) (*Expr, error) {
 	if len(text) > MaxLength {
 		return nil, &Error{len(text), fmt.Sprintf("selector has %d bytes, more than %d", len(text), MaxLength)}
 	}
@@ -104,6 +105,11 @@ func Parse(text string) (*Expr, error) {
 	}
 	if p.err != nil {
 		return nil, p.err
+	}
+	for i, name := range p.names {
+		if slices.Contains(separate, name.Text) {
+			p.names[i].Field = Separate
+		}
 	}
 	e := &Expr{tree: p.tree}
 	e.findProperties()
@@ -440,8 +446,8 @@ func (p *parser) constant(at int32, is typ, v Value) *node {
 
 // name returns the number of a name.
 func (p *parser) name(text string) int32 {
-	field, ok := fieldOf(text)
-	if !ok {
+	field := FieldOf(text)
+	if IsHeader(text) && fields[field].typ == anyType {
 		p.fail(p.tok.at, "%s cannot be selected on", cut(text))
 	}
 	const few = 8 // search these one by one

@@ -149,7 +149,7 @@ func (f *frame) seek(b []byte, at, pairs int) (n int32, value, left int) {
 
 // key reads a key and returns the number of that name, or unknownName.
 func (f *frame) key(r *wire.Reader) int32 {
-	key := r.String()
+	key := r.Text()
 	if f.index != nil {
 		if n, ok := f.index[string(key)]; ok {
 			return n
@@ -193,6 +193,9 @@ func read(v *Value, r *wire.Reader, b []byte, at int) int {
 		if u := r.Value(); u != nil {
 			v.kind, v.str = UUID, stringOf(u[1:]) // without its format code
 		}
+	case wire.Array:
+		r.Ubytes()
+		v.kind = Other
 	default:
 		r.Skip()
 		v.kind = Other
