@@ -220,8 +220,10 @@ func (f *jmsField) set(to *fieldSettings, value any) error {
 		if n := numberFrom(value); n.kind != numberInteger || !f.number(to, n.n) {
 			return wrong(f.want)
 		}
-	case f.text == nil:
+	case f.text == nil && value == nil:
 		return wrong(f.unset)
+	case f.text == nil:
+		return wrong(f.unset + " (to copy a received message, use View.Parts)")
 	case value == nil:
 		*f.text(to) = Opt[string]{}
 	default:
@@ -246,6 +248,9 @@ func (f *jmsField) set(to *fieldSettings, value any) error {
 // JMS_AMQP_CONTENT_ENCODING, JMS_AMQP_TYPED_ENCODING and JMS's header fields, such as JMSPriority,
 // read the message's fields; for application properties with these names use
 // [View.ApplicationProperty]. JMS_AMQP_TTL is always absent.
+//
+// Each call searches an encoded message from its first property. To read many in linear time, use
+// [View.ApplicationProperties] or [View.Parts].
 func (v View) Property(name string) Value {
 	if f := fieldOf(name); f != nil {
 		return f.read(v)
@@ -301,7 +306,8 @@ func (v View) hidden(name string) bool {
 
 // PropertyNames returns the sorted names of all properties: JMSXDeliveryCount, the fields present,
 // and application properties. JMS's header fields are not properties. Malformed application
-// properties are an error, a *[WireError].
+// properties are an error, a *[WireError]. Some of the names cannot be set, so copy a message with
+// [View.Parts].
 func (v View) PropertyNames() ([]string, error) {
 	var names []string
 	for i := range jmsFields {
@@ -356,7 +362,7 @@ const (
 // are not Java identifiers. A name that contains these words is an error, a *[ValueError], as
 // [UnescapePropertyName] could not restore it.
 func EscapePropertyName(name string) (string, error) {
-	escaped := strings.NewReplacer("-", escapedHyphen, ".", escapedDot).Replace(name)
+	escaped := strings.ReplaceAll(strings.ReplaceAll(name, "-", escapedHyphen), ".", escapedDot)
 	if UnescapePropertyName(escaped) != name {
 		return "", &ValueError{What: "property", Value: quote(name), Err: errors.New("contains _HYPHEN_ or _DOT_, the escapes of hyphens and dots")}
 	}
@@ -365,5 +371,11 @@ func EscapePropertyName(name string) (string, error) {
 
 // UnescapePropertyName reverses [EscapePropertyName].
 func UnescapePropertyName(escaped string) string {
-	return strings.NewReplacer(escapedHyphen, "-", escapedDot, ".").Replace(escaped)
+	if !strings.Contains(escaped, escapedHyphen) && !strings.Contains(escaped, escapedDot) {
+		return escaped
+	}
+	return unescaper.Replace(escaped)
 }
+
+// unescaper replaces both escapes in one pass, because they can overlap.
+var unescaper = strings.NewReplacer(escapedHyphen, "-", escapedDot, ".")
