@@ -28,9 +28,10 @@ type parsedSelector struct {
 
 // ParseSelector parses a selector; a blank one is the zero Selector. The error is a *[WireError]
 // with the offset in text. Selectors can have 65,536 bytes, and brackets, NOT and signs nested 256
-// deep. ParseSelector refuses JMS's names without a value in selectors, such as JMSExpiration, and
-// the extensions of single brokers: % as an operator, comments, functions. testdata/deviations.md
-// lists the differences between brokers. The cost is linear in len(text).
+// deep; between two % of a LIKE, text with a _ inside it can have 256 characters. ParseSelector refuses
+// JMS's names without a value in selectors, such as JMSExpiration, and the extensions of single
+// brokers: % as an operator, comments, functions. testdata/deviations.md lists the differences between
+// brokers. The cost is linear in len(text).
 func ParseSelector(text string) (Selector, error) {
 	expr, err := selector.Parse(text, propertyScheduledDelay) // a View may hide it
 	if err != nil {

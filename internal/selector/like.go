@@ -2,13 +2,13 @@ package selector
 
 import (
 	"errors"
-	"slices"
+	"fmt"
 	"strings"
 	"unicode/utf8"
 )
 
 // A pattern is a compiled LIKE pattern, split at each %. Segments are found in order, each at its
-// first match and without backtracking, so that the cost is at most pattern times text.
+// first match and without backtracking, so that the cost is at most MaxWild times the text.
 type pattern struct {
 	text        string  // without escapes and %, and with anyChar for _
 	first, last segment // at the start and end of the text
@@ -26,7 +26,7 @@ type segment struct {
 	wild     bool  // it has an anyChar
 }
 
-var errEscape = errors.New("the escape character escapes nothing")
+var errEscape = errors.New("the escape character escapes nothing: only _, % and itself may follow it")
 
 // newPattern compiles a pattern. escape is the escape character, or -1.
 func newPattern(text string, escape rune) (*pattern, error) {
@@ -64,9 +64,35 @@ func newPattern(text string, escape rune) (*pattern, error) {
 	p := &pattern{text: string(buf), first: segments[0]}
 	if n := len(segments) - 1; n > 0 {
 		p.open, p.last = true, segments[n]
-		p.inner = slices.DeleteFunc(segments[1:n:n], func(s segment) bool { return s.count == 0 })
+		for _, s := range segments[1:n] {
+			if err := p.addInner(s); err != nil {
+				return nil, err
+			}
+		}
 	}
 	return p, nil
+}
+
+// addInner adds a segment between two %. Each _ at its ends needs no search, as %_a_% is %_%a%_%.
+func (p *pattern) addInner(s segment) error {
+	from, to := s.from, s.to
+	for from < to && p.text[from] == anyChar {
+		from++
+	}
+	for from < to && p.text[to-1] == anyChar {
+		to--
+	}
+	before, after := from-s.from, s.to-to
+	middle := segment{from, to, s.count - before - after, strings.IndexByte(p.text[from:to], anyChar) >= 0}
+	if middle.wild && middle.count > MaxWild {
+		return fmt.Errorf("pattern has %d characters with a _ among them between two %%, more than %d", middle.count, MaxWild)
+	}
+	for _, part := range [...]segment{{s.from, from, before, true}, middle, {to, s.to, after, true}} {
+		if part.count > 0 {
+			p.inner = append(p.inner, part)
+		}
+	}
+	return nil
 }
 
 // matches reports whether v matches the pattern.
@@ -135,6 +161,9 @@ func (p *pattern) find(s *segment, text string) int {
 			return -1
 		}
 		return at + int(s.to-s.from)
+	}
+	if p.text[s.from] == anyChar { // and so are all its characters
+		return p.start(s, text)
 	}
 	for at := 0; at < len(text); {
 		if n := p.start(s, text[at:]); n >= 0 {

@@ -12,6 +12,7 @@ import (
 const (
 	MaxLength = 64 << 10 // in bytes
 	MaxDepth  = 256      // nested parentheses, NOTs and signs
+	MaxWild   = 256      // characters that LIKE searches for at once, if a _ is among them
 )
 
 // An Error is a syntax error.
@@ -368,7 +369,7 @@ func (p *parser) pattern() *pattern {
 	}
 	pattern, err := newPattern(text, escape)
 	if err != nil {
-		p.fail(at, "%v: only _, %% and itself may follow it", err)
+		p.fail(at, "%v", err)
 	}
 	return pattern
 }

@@ -531,3 +531,22 @@ func TestEvalAllocatesNothing(t *testing.T) {
 		}), s)
 	}
 }
+
+// Only a search for characters with a _ among them has a limit.
+func TestLongLike(t *testing.T) {
+	many, text := strings.Repeat("_", 10_000), OfString(strings.Repeat("ö", 12_000)+"y")
+	for pattern, want := range map[string]Truth{
+		"%" + many + "y%":                True,
+		"%" + many + "z%":                False,
+		"%y" + many + "%":                False,
+		"%" + many + many + "%":          False,
+		"ö" + many + "ö%":                True,
+		"%ö" + many + "y":                True,
+		"%_ö" + many[:MaxWild-2] + "ö_%": True,
+	} {
+		got, _ := mustParse(t, "a LIKE '"+pattern+"'").evalNames(always(text))
+		require.Equal(t, want, got, strings.ReplaceAll(pattern, many, "…"))
+	}
+	_, err := Parse("a LIKE '%ö" + many[:MaxWild-1] + "y%'")
+	require.EqualError(t, err, "at byte 7: pattern has 257 characters with a _ among them between two %, more than 256")
+}
