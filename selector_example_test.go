@@ -2,6 +2,7 @@ package amqpjms_test
 
 import (
 	"fmt"
+	"log"
 
 	"github.com/amqpjms/amqpjms"
 )
@@ -17,4 +18,14 @@ func ExampleConsumer_Check() {
 	}
 	// Output:
 	// selector: ActiveMQ Artemis: "JMSPriority" is null in a subscription; write AMQPriority
+}
+
+func ExampleSelectorLiteral() {
+	customer, err := amqpjms.SelectorLiteral("O'Brien")
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println("customer = " + customer)
+	// Output:
+	// customer = 'O''Brien'
 }

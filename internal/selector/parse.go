@@ -158,13 +158,21 @@ func (p *parser) unexpected() {
 	case t.kind == tokenNumber:
 		p.fail(t.at, "unexpected number %s", cut(s))
 	case t.kind == tokenString:
-		p.fail(t.at, "unexpected string %s", cut(s))
+		p.fail(t.at, "unexpected string %s", printable(s))
 	default:
 		p.fail(t.at, "unexpected %s", quote(s))
 	}
 }
 
 func quote(s string) string { return strconv.Quote(cut(s)) }
+
+// printable is like quote, but leaves text bare if that is safe for a terminal.
+func printable(s string) string {
+	if strings.ContainsFunc(s, func(r rune) bool { return !strconv.IsPrint(r) }) {
+		return quote(s)
+	}
+	return cut(s)
+}
 
 // cut truncates a long text for an error.
 func cut(s string) string {
@@ -374,6 +382,9 @@ func (p *parser) pattern() *pattern {
 	return pattern
 }
 
+// Quote returns s as a string literal [jms 3.8.1.1].
+func Quote(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
+
 // string takes a string.
 func (p *parser) string() string {
 	if p.tok.kind != tokenString {
@@ -449,7 +460,7 @@ func (p *parser) constant(at int32, is typ, v Value) *node {
 func (p *parser) name(text string) int32 {
 	field := FieldOf(text)
 	if IsHeader(text) && fields[field].typ == anyType {
-		p.fail(p.tok.at, "%s cannot be selected on", cut(text))
+		p.fail(p.tok.at, "%s cannot be selected on", printable(text))
 	}
 	const few = 8 // search these one by one
 	if p.index == nil {

@@ -31,6 +31,8 @@ func TestErrors(t *testing.T) {
 		{"a = 5 AND b < c LIKE 'x'", `at byte 16: unexpected keyword LIKE`},
 		{"a = ", "at byte 4: unexpected end"},
 		{"a b", `at byte 2: unexpected name "b"`},
+		{"a '\x1b[31m'", `at byte 2: unexpected string "'\x1b[31m'"`},
+		{"JMS\x1bc = 1", `at byte 0: "JMS\x1bc" cannot be selected on`},
 		{"a 'b'", `at byte 2: unexpected string 'b'`},
 		{"a 5.", `at byte 2: unexpected number 5.`},
 		{"a\u00a0= 5", `at byte 1: unexpected "\u00a0"`},
