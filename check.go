@@ -52,8 +52,8 @@ func CheckMessage(m *amqp.Message, p Peer) ([]Problem, error) {
 // known defects of its Product. The zero Peer stands for all predefined ones.
 //
 // Each problem was observed with the versions that [Artemis] and the others name, or is in a peer's
-// source or documentation; there can be more. Check lists each once.
-// Its time and memory grow with the size of the message.
+// source or documentation; there can be more. Check lists each once. A message that go-amqp cannot
+// decode always has a problem. Check's time and memory grow with the size of the message.
 func Check(msg []byte, p Peer) []Problem {
 	c := checker{peers: []Peer{p}}
 	if p == (Peer{}) {
@@ -61,6 +61,9 @@ func Check(msg []byte, p Peer) []Problem {
 	}
 	if err := c.m.Parse(msg); err != nil {
 		c.add("message", whoAMQP, plainError(err))
+		if e, ok := err.(*WireError); ok && e.In == SectionMessageAnnotations.String() && RawValue(msg[e.Offset:]).typ() == wire.List {
+			c.defect(e.In, productRabbitMQ, "got list, want map"+endsConsumers)
+		}
 		return c.problems
 	}
 	c.header()
@@ -79,16 +82,22 @@ type checker struct {
 	m        RawMessage
 	problems []Problem
 	listed   map[Problem]bool
+
+	invalid   map[string]bool // the places that violate AMQP
+	undecoded bool            // a problem says that go-amqp cannot decode the message
 }
 
 // add adds a problem once, as it can occur in a million places of a message.
 func (c *checker) add(in, who, what string) {
 	p := Problem{in, who, what}
 	if c.listed == nil {
-		c.listed = map[Problem]bool{}
+		c.listed, c.invalid = map[Problem]bool{}, map[string]bool{}
 	}
 	if !c.listed[p] {
 		c.listed[p] = true
+		if who == whoAMQP {
+			c.invalid[in] = true
+		}
 		c.problems = append(c.problems, p)
 	}
 }
@@ -279,7 +288,9 @@ const (
 	readBodyKeys    = "go-amqp keeps the last value"
 )
 
-// annotationKeys reports annotation keys that are not symbols, reserved, or duplicate.
+const endsConsumers = ": accepted, and then closes the connection of every consumer" // observed with 4.2.5
+
+// annotationKeys reports annotation keys that are not symbols, reserved, duplicate or without a value.
 func (c *checker) annotationKeys(section []byte, in string) {
 	if section == nil {
 		return
@@ -289,7 +300,7 @@ func (c *checker) annotationKeys(section []byte, in string) {
 	outer, n := r.Map()
 	seen := keys{}
 	for range n {
-		key := RawValue(r.Value())
+		key, value := RawValue(r.Value()), r.Next()
 		if r.Skip(); r.Err() != nil {
 			break
 		}
@@ -301,6 +312,9 @@ func (c *checker) annotationKeys(section []byte, in string) {
 				continue
 			}
 			c.key(seen, name, in, readSectionKeys)
+			if in == "message-annotations" && value == wire.Null {
+				c.defect(in, productRabbitMQ, quote(name)+" is null"+endsConsumers)
+			}
 			if in != "footer" && !bytes.HasPrefix(name, []byte("x-")) {
 				c.add(in, whoAMQP, "key "+quote(name)+" is reserved: it does not start with x-") // [amqp 3.2.10]
 			}
@@ -537,6 +551,7 @@ func (c *checker) address(field PropertiesField, v RawValue) {
 		c.add(in, whoJMS, "empty: a queue without a name")
 		return
 	}
+	c.addressSyntax(in, address)
 	if len(c.peers) == 1 { // an address is good for one peer
 		// live: bare address: anonymous Go to Go
 		c.each(in, "not an address of this peer: a message sent there is refused", func(p *Peer) bool { return !p.takes(address) })
@@ -548,6 +563,28 @@ func (c *checker) address(field PropertiesField, v RawValue) {
 		c.each(in, "no "+annotation+": a JMS application assumes the kind of its own destination", func(p *Peer) bool {
 			return field == FieldReplyTo && p.kindOfPrefix(address) == UnknownKind
 		})
+	}
+}
+
+// addressSyntax reports the parts of an address that a broker does not read as its name.
+func (c *checker) addressSyntax(in, address string) {
+	// source: ActiveMQDestination.setPhysicalName
+	name, _, options := strings.Cut(ActiveMQ().Destination(address, UnknownKind, Queue).Name, "?")
+	if options {
+		c.defect(in, productActiveMQ, `contains "?": the rest is read as options, not as part of the name`)
+	}
+	if strings.Contains(name, ",") {
+		c.defect(in, productActiveMQ, `contains ",": read as several destinations`)
+	}
+	if strings.ContainsAny(name, "*>") {
+		c.defect(in, productActiveMQ, `contains "*" or ">": read as a wildcard`)
+	}
+	if !options && strings.TrimFunc(name, func(r rune) bool { return r <= ' ' }) != name {
+		c.defect(in, productActiveMQ, "white space around the name is removed")
+	}
+	if strings.Contains(address, "::") {
+		// live: TestConsumerCheck
+		c.defect(in, productArtemis, `contains "::": read as an address and one of its queues`)
 	}
 }
 

@@ -757,3 +757,47 @@ func TestCheckEvidence(t *testing.T) {
 		assert.True(t, slices.ContainsFunc(got, func(s string) bool { return strings.Contains(s, row.claim) }), "%s: missing %q in\n%s", row.evidence, row.claim, strings.Join(got, "\n"))
 	}
 }
+
+func TestCheckAddressSyntax(t *testing.T) {
+	for _, row := range []struct {
+		peer       Peer
+		name, want string
+	}{
+		{ActiveMQ(), "a,topic://t", "several destinations"},
+		{ActiveMQ(), "a?x=1,2", "options"},
+		{ActiveMQ(), "a.>", "wildcard"},
+		{ActiveMQ(), " a", "white space"},
+		{ActiveMQ(), "a::b c", ""},
+		{Artemis(), "a::b", "one of its queues"},
+		{Artemis(), "a,b:c", ""},
+		{RabbitMQ(), "a,b::c?d", ""},
+	} {
+		m, to := &amqp.Message{Value: "x"}, Queue.Named(row.name)
+		require.NoError(t, Editor{Peer: row.peer}.SetReplyTo(m, to))
+		_, err := Producer{Peer: row.peer, Destination: to}.Prepare(m, sentAt())
+		require.NoError(t, err)
+		problems, err := CheckMessage(m, row.peer)
+		require.NoError(t, err)
+		if row.want == "" {
+			require.Empty(t, problems, row.name)
+			continue
+		}
+		require.Len(t, problems, 2, row.name)
+		require.Regexp(t, "^to: .*"+row.want, problems[0])
+		require.Regexp(t, "^reply-to: .*"+row.want, problems[1])
+	}
+}
+
+func TestCheckAnnotationsForRabbitMQ(t *testing.T) {
+	for section, want := range map[string]bool{
+		`00 53 72 c1 07 02 a3 03 "x-a" 40`: true,
+		`00 53 72 c0 07 02 a3 03 "x-a" 41`: true,
+		`00 53 72 c1 07 02 a3 03 "x-a" 41`: false,
+		`00 53 71 c1 07 02 a3 03 "x-a" 40`: false,
+	} {
+		msg := encoded(t, section+` 00 53 77 40`)
+		closes := func(p Problem) bool { return strings.Contains(p.What, "closes the connection") }
+		require.Equal(t, want, slices.ContainsFunc(Check(msg, RabbitMQ()), closes), section)
+		require.False(t, slices.ContainsFunc(Check(msg, Artemis()), closes), section)
+	}
+}

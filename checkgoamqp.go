@@ -1,8 +1,17 @@
 package amqpjms
 
 import (
+	"strconv"
+
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/goamqp"
 	"github.com/amqpjms/amqpjms/internal/wire"
+)
+
+// What happens when go-amqp cannot decode a message.
+const (
+	harmsLink    = ": ends the link"
+	harmsProgram = ": panics, which ends the program"
 )
 
 // limits reports what ends the link of a go-amqp receiver. As the message stays unsettled, it also
@@ -18,18 +27,51 @@ func (c *checker) limits() {
 		}
 		if s.Bytes[1] != 0x53 && s.Bytes[1] != 0x80 {
 			// qpid-jms-receive: header-descriptor-symbol-sym32
-			c.add(in, whoGoAMQP, "symbolic section descriptor: ends the link")
+			c.undecodable(in, "symbolic section descriptor"+harmsLink)
 		}
 		if s.Kind > SectionHeader {
 			r := wire.NewReader(s.Value)
 			c.scan(&r, in, 0)
+			c.decodable(s, in)
 		}
 	}
 }
 
-// scan checks a value recursively.
+// undecodable adds a reason why go-amqp cannot decode the message.
+func (c *checker) undecodable(in, what string) {
+	c.add(in, whoGoAMQP, what)
+	c.undecoded = true
+}
+
+// decodable asks go-amqp itself about a section, unless that is already known to be invalid. go-amqp
+// gets only well-formed values of limited depth, because others can exhaust its stack or memory.
+func (c *checker) decodable(s Section, in string) {
+	if c.invalid[in] || s.Kind == SectionProperties || s.Kind == SectionData { // these two are checked in full
+		return
+	}
+	r := wire.NewReader(s.Value)
+	start := r
+	r.Walk()
+	switch err := r.Err(); {
+	case err != nil && start.TooDeep(0):
+		c.add(in, whoGoAMQP, "nested more than "+strconv.Itoa(wire.MaxDepth)+" deep, and not checked: such a value can overflow the stack")
+	case err != nil:
+		c.add(in, whoAMQP, err.Err.Error())
+	case !c.undecoded:
+		defer func() {
+			if recover() != nil {
+				c.undecodable(in, "cannot be decoded"+harmsProgram)
+			}
+		}()
+		if err := new(amqp.Message).UnmarshalBinary(s.Bytes); err != nil {
+			c.undecodable(in, "cannot be decoded ("+quote(err.Error())+")"+harmsLink)
+		}
+	}
+}
+
+// scan names the values that go-amqp is known not to decode.
 func (c *checker) scan(r *wire.Reader, in string, depth int) {
-	ends := func(what string) { c.add(in, whoGoAMQP, what+": ends the link") }
+	ends := func(what string) { c.undecodable(in, what+harmsLink) }
 	if depth > wire.MaxDepth {
 		r.Skip()
 		return
@@ -94,8 +136,8 @@ func (c *checker) mapKey(r wire.Reader, in string, depth int) {
 	case composite && t == wire.List:
 	case !composite && t != wire.List && t != wire.Map && t != wire.Array && t != wire.Binary:
 	case panics && !composite:
-		c.add(in, whoGoAMQP, "map key of type "+key+": panics, which ends the program")
+		c.undecodable(in, "map key of type "+key+harmsProgram)
 	default:
-		c.add(in, whoGoAMQP, "map key of type "+key+": ends the link")
+		c.undecodable(in, "map key of type "+key+harmsLink)
 	}
 }
