@@ -17,7 +17,7 @@ import (
 func selectorCases(t testing.TB) []golden.Case {
 	t.Helper()
 	cs := golden.Read(t, "testdata/selectors/*.txt", golden.SelectorKeys()...)
-	require.Len(t, cs, 4342)
+	require.Len(t, cs, 4343)
 	return cs
 }
 

@@ -203,13 +203,13 @@ func TestCases(t *testing.T) {
 			t.Errorf("%s: %q: on the wire's properties: got %v, want %s", c.At(), s, got, want)
 		}
 	}
-	require.Equal(t, 4342, n)
+	require.Equal(t, 4343, n)
 }
 
 // deviations lists the slugs of differences in other evaluators.
 var deviations = strings.Fields(`
 	IS-NULL-binds-looser L-suffix amqp-types and-or-of-unknown arithmetic-throws artemis-names big-literals blank
-	comments division double-with-float escape field-shadowed float-arithmetic float-suffix header-names
+	broker-names comments division double-with-float escape field-shadowed float-arithmetic float-suffix header-names
 	identifier-letters ids-spelled jmsx-names left-operand literal-range message-id-added modulo nan-and-minus-zero
 	narrow-types not-binds-tighter not-inside-operand null-equals null-literal order-of-strings prefixes
 	priority-above-9 quoted-identifiers string-plus too-deep-or-long types-at-parse unary-plus unlike-literals
