@@ -299,7 +299,7 @@ func (b Body) decode(other func(charset string, data []byte) (string, error)) (O
 	case err == nil:
 		text, ok := cs.Decode(data)
 		if !ok {
-			return Opt[string]{}, invalidText(cs, data)
+			return Opt[string]{}, invalidText(cs)
 		}
 		return Some(text), nil
 	case other == nil || !errors.Is(err, errUnknownCharset):
@@ -798,7 +798,7 @@ func (c contentType) charset(encoding string) (cs charset.Charset, name string, 
 var errUnknownCharset = errors.New("want " + charset.Supported + "; Body.TextFunc decodes others")
 
 // invalidText returns an error for text that is invalid in its charset.
-func invalidText(cs charset.Charset, _ []byte) error {
+func invalidText(cs charset.Charset) error {
 	return &ValueError{What: "text", Value: notShown, Err: errors.New("not valid " + cs.String())}
 }
 

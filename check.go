@@ -850,7 +850,7 @@ func (c *checker) dataText(b Body) {
 	}
 	data := joined(b.Data)
 	if _, ok := read.Decode(data); !ok {
-		c.add(in, whoJMS, lostBody+plainError(invalidText(read, data)))
+		c.add(in, whoJMS, lostBody+plainError(invalidText(read)))
 	}
 	if !encodesNothing(b.ContentEncoding) {
 		c.add(in, whoJMS, "unsupported content-encoding "+quote(b.ContentEncoding)+": the text is read encoded")
@@ -924,49 +924,8 @@ func (m *RawMessage) mapHasHighText() bool {
 // full, of maps whether all keys are strings, and of other values only the type. Several sections
 // become one.
 func (m *RawMessage) body() (b Body, sections int, err error) {
-	for s, err := range m.BodySections() {
-		if err != nil {
-			return Body{}, 0, err
-		}
-		if s.Kind != SectionFooter {
-			sections++
-		}
-		r := wire.NewReader(s.Value)
-		switch s.Kind {
-		case SectionData:
-			if data := r.Binary(); b.Data == nil {
-				b.Data = [][]byte{data}
-			} else { // data is clipped, so this copies
-				b.Data[0] = append(b.Data[0], data...)
-			}
-		case SectionAMQPSequence:
-			b.Sequences = [][]any{{}}
-		case SectionAMQPValue:
-			b.Value = typeOf(s.Value)
-			switch r.Next() {
-			case wire.String:
-				text, ok := s.Value.text(wire.String)
-				if !ok {
-					text = []byte{0xff} // invalid for any string
-				}
-				b.Value = string(text)
-			case wire.Map:
-				value := map[any]any{}
-				outer, n := r.Map()
-				for range n {
-					if r.Next() != wire.String {
-						value[false] = nil
-					}
-					r.Skip()
-					r.Skip()
-				}
-				r.Leave(outer)
-				b.Value = value
-			}
-			if err := r.Err(); err != nil {
-				return Body{}, 0, wireError("body", s.Offset+len(s.Bytes)-len(s.Value), err)
-			}
-		}
+	if sections, err = m.readBody(&b, joinData, checkedValue); err != nil {
+		return Body{}, 0, err
 	}
 	encoding, err := m.Property(FieldContentEncoding)
 	if err != nil {
@@ -982,6 +941,29 @@ func (m *RawMessage) body() (b Body, sections int, err error) {
 	}
 	b.ContentType, _ = contentType.Text()
 	return b, sections, nil
+}
+
+// checkedValue returns as much of a body's value as Check needs.
+func checkedValue(v RawValue) (any, *wire.Error) {
+	switch r := wire.NewReader(v); r.Next() {
+	case wire.String:
+		if text, ok := v.Text(); ok {
+			return text, nil
+		}
+		return "\xff", nil // invalid for any string
+	case wire.Map:
+		value := map[any]any{}
+		outer, n := r.Map()
+		for range n {
+			if r.Next() != wire.String {
+				value[false] = nil
+			}
+			r.SkipN(2)
+		}
+		r.Leave(outer)
+		return value, r.Err()
+	}
+	return typeOf(v), nil
 }
 
 // timestamp returns JMSTimestamp.

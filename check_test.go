@@ -148,7 +148,7 @@ func TestCheck(t *testing.T) {
 			"body: Qpid JMS: cannot be read, and the message is lost: body amqp-value map: contradicts kind TextMessage",
 		}},
 		{"invalid UTF-8", Artemis(), header + `00 53 77 a1 01 ff`, []string{
-			"body: Qpid JMS: cannot be read, and the message is lost: text \"\\xff\": not valid UTF-8",
+			"body: Qpid JMS: cannot be read, and the message is lost: text (not shown): not valid UTF-8",
 		}},
 		{"text in UTF-16", Artemis(), header + kind + `00 53 73 c0 23 07 40 40 40 40 40 40 a3 1a "text/plain; charset=utf-16" 00 53 75 a0 02 00 61`, []string{
 			"body: Qpid JMS: read as UTF-8: x-opt-jms-msg-type overrides the charset",
@@ -157,7 +157,7 @@ func TestCheck(t *testing.T) {
 			"body: Qpid JMS: shown as bytes if Java does not know the charset \"x\"",
 		}},
 		{"compressed text", Artemis(), header + kind + `00 53 73 c0 0e 08 40 40 40 40 40 40 40 a3 04 "gzip" 00 53 75 a0 01 ff`, []string{
-			"body: Qpid JMS: cannot be read, and the message is lost: text \"\\xff\": not valid UTF-8",
+			"body: Qpid JMS: cannot be read, and the message is lost: text (not shown): not valid UTF-8",
 			`body: Qpid JMS: unsupported content-encoding "gzip": the text is read encoded`,
 		}},
 		{"data as object", Artemis(), header + `00 53 72 c1 17 02 a3 12 "x-opt-jms-msg-type" 51 01 00 53 75 a0 00`, []string{
@@ -376,7 +376,7 @@ func TestCheck(t *testing.T) {
 		{"trailing data in map", Artemis(), header + `00 53 77 c1 02 00 40`, []string{"body: AMQP 1.0: body at byte 13: unexpected trailing data (1 byte)"}},
 		{"text in UTF-16, invalid as UTF-8", Artemis(), header + kind + `00 53 73 c0 23 07 40 40 40 40 40 40 a3 1a "text/plain; charset=utf-16" 00 53 75 a0 02 00 e9`, []string{
 			"body: Qpid JMS: read as UTF-8: x-opt-jms-msg-type overrides the charset",
-			`body: Qpid JMS: cannot be read, and the message is lost: text "\x00\xe9": not valid UTF-8`,
+			`body: Qpid JMS: cannot be read, and the message is lost: text (not shown): not valid UTF-8`,
 		}},
 		{"text in UTF-16 without kind", Artemis(), header + `00 53 73 c0 23 07 40 40 40 40 40 40 a3 1a "text/plain; charset=utf-16" 00 53 75 a0 02 00 61`, nil},
 		{"unknown charset with kind", Artemis(), header + kind + `00 53 73 c0 1d 07 40 40 40 40 40 40 a3 14 "text/plain;charset=x" 00 53 75 a0 01 "a"`, []string{

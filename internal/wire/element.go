@@ -16,23 +16,8 @@ func (r *Reader) ElementData(code byte) []byte {
 
 // MapElement is [Reader.Map] for an element of an array of maps with this format code.
 func (r *Reader) MapElement(code byte) (outer Outer, pairs int) {
-	if r.depth >= MaxDepth {
-		r.Fail(r.off, errDepth)
-	}
-	data := r.ElementData(code)
-	outer = Outer(len(r.b))
-	start := r.off - len(data)
-	r.b, r.off = r.b[:r.off], start
-	r.depth++
-	switch n := r.size(code); {
-	case n > r.Len():
-		r.tooMany(start)
-	case n%2 != 0:
-		r.Fail(r.off, errOddMap)
-	default:
-		pairs = n / 2
-	}
-	return outer, pairs
+	outer, n := r.enterData(code)
+	return outer, n / 2
 }
 
 // TooDeep reads a value inside depth levels, and reports whether its nesting exceeds MaxDepth.

@@ -20,11 +20,7 @@ func (r *Reader) Walk() {
 
 // walkData is Walk for what follows a format code, or for an element of an array.
 func (r *Reader) walkData(code byte) {
-	switch size, t := sizes[code], typeOf(code); {
-	case size == undefined:
-		r.Fail(r.off-1, undefinedCode(code))
-	case size < size8:
-		r.take(int(size))
+	switch t := typeOf(code); {
 	case t == Array:
 		at := r.off
 		outer, n := r.enterData(code)
@@ -32,14 +28,14 @@ func (r *Reader) walkData(code byte) {
 			r.walkData(constructor[len(constructor)-1])
 		}
 		r.Leave(outer)
-	case t == List || t == Map:
+	case t == Map, t == List && code != codeList0:
 		outer, n := r.enterData(code)
 		for ; n > 0 && r.err == nil; n-- {
 			r.Walk()
 		}
 		r.Leave(outer)
 	default:
-		r.take(r.size(code))
+		r.ElementData(code)
 	}
 }
 
