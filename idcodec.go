@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+	"unsafe"
 
 	"github.com/Azure/go-amqp"
 	"github.com/google/uuid"
@@ -74,60 +75,87 @@ var (
 // After a marker, jms must have the form that [ID.JMSMessageID] returns, with hex digits in either
 // case. Otherwise, and for invalid UTF-8, the error is a *[ValueError].
 func ParseID(jms string) (ID, error) {
-	id, err := parseID(jms)
-	if (err != nil || id.kind == idString) && !utf8.ValidString(jms) { // the other types are ASCII
+	kind, hi, lo, text, err := parseID(jms)
+	if (err != nil || kind == idString) && !utf8.ValidString(jms) { // the other types are ASCII
 		err = errNotUTF8
 	}
 	if err != nil {
 		return ID{}, &ValueError{What: "id", Value: quote(jms), Err: err}
 	}
-	return id, nil
+	return ID{kind, hi, lo, text}, nil
 }
 
-func parseID(jms string) (ID, error) {
+// parseID returns the fields of an ID, which unlike the struct stay in registers.
+func parseID(jms string) (kind idKind, hi, lo uint64, text string, err error) {
 	marker, rest := cutMarker(jms)
-	size := uint64(len(rest)) // size of the encoded id
-	if marker == markerBinary {
-		size /= 2
-	}
-	if size > math.MaxUint32 {
-		return ID{}, errTooLong
-	}
 	switch marker {
-	case markerString, markerNoPrefix:
-		return ID{kind: idString, text: rest}, nil
 	case markerUlong:
 		// Leading zeros are invalid, and ParseUint rejects signs.
-		n, err := strconv.ParseUint(rest, 10, 64)
-		if err != nil || len(rest) > 1 && rest[0] == '0' {
-			return ID{}, errNotUlong
+		kind = idUlong
+		if lo, err = strconv.ParseUint(rest, 10, 64); err != nil || len(rest) > 1 && rest[0] == '0' {
+			err = errNotUlong
 		}
-		return ulongID(n), nil
 	case markerUUID:
-		if len(rest) != uuidLen { // uuid.Parse also accepts forms of other lengths
-			return ID{}, errNotUUID
-		}
-		u, err := uuid.Parse(rest)
-		if err != nil {
-			return ID{}, errNotUUID
-		}
-		return uuidID(u), nil
+		kind = idUUID
+		hi, lo, err = parseUUID(rest)
 	case markerBinary:
-		var b strings.Builder
-		b.Grow(len(rest) / 2)
-		var scratch [16]byte
-		for rest != "" {
-			digits := rest[:min(len(rest), 2*len(scratch))] // decode in small steps to avoid allocating
-			n, err := hex.Decode(scratch[:], []byte(digits))
-			if err != nil {
-				return ID{}, errNotBinary
-			}
-			b.Write(scratch[:n])
-			rest = rest[len(digits):]
-		}
-		return ID{kind: idBinary, text: b.String()}, nil
+		kind = idBinary
+		text, err = parseBinary(rest)
+	default:
+		kind, text = idString, rest
 	}
-	return ID{kind: idString, text: jms}, nil
+	if uint64(len(text)) > math.MaxUint32 {
+		err = errTooLong
+	}
+	return kind, hi, lo, text, err
+}
+
+// parseUUID parses the canonical form of a uuid, in either case.
+func parseUUID(s string) (hi, lo uint64, err error) {
+	if len(s) != uuidLen || s[8] != '-' || s[13] != '-' || s[18] != '-' || s[23] != '-' {
+		return 0, 0, errNotUUID
+	}
+	a, okA := hexValue(fourBytes(s)<<32 | fourBytes(s[4:]))
+	b, okB := hexValue(fourBytes(s[9:])<<32 | fourBytes(s[14:]))
+	c, okC := hexValue(fourBytes(s[19:])<<32 | fourBytes(s[24:]))
+	d, okD := hexValue(fourBytes(s[28:])<<32 | fourBytes(s[32:]))
+	if !okA || !okB || !okC || !okD {
+		return 0, 0, errNotUUID
+	}
+	return uint64(a)<<32 | uint64(b), uint64(c)<<32 | uint64(d), nil
+}
+
+// parseBinary parses pairs of hex digits. It allocates once.
+func parseBinary(s string) (string, error) {
+	b := make([]byte, 0, len(s)/2)
+	for ; len(s) >= 8; s = s[8:] {
+		x, ok := hexValue(fourBytes(s)<<32 | fourBytes(s[4:]))
+		if !ok {
+			return "", errNotBinary
+		}
+		b = binary.BigEndian.AppendUint32(b, x)
+	}
+	if s != "" {
+		var err error
+		if b, err = hex.AppendDecode(b, []byte(s)); err != nil {
+			return "", errNotBinary
+		}
+	}
+	return unsafe.String(unsafe.SliceData(b), len(b)), nil // nothing else has b
+}
+
+// fourBytes returns the first four bytes of s as a number, first byte highest.
+func fourBytes(s string) uint64 { return uint64(binary.BigEndian.Uint32([]byte(s[:4]))) }
+
+// hexValue is the inverse of hexDigits, for either case. It reports whether all are hex digits.
+func hexValue(digits uint64) (x uint32, ok bool) {
+	const each = 0x0101010101010101
+	letters := digits >> 6 & each
+	v := (digits + 9*letters) & (0x0f * each)
+	ok = v+'0'*each+(v+6*each)>>4&each*('a'-'0'-10) == digits|letters<<5 // v in lower case
+	v = (v>>4 | v) & 0x00ff00ff00ff00ff
+	v = (v>>8 | v) & 0x0000ffff0000ffff
+	return uint32(v>>16 | v), ok
 }
 
 // cutMarker returns the marker after "ID:" at the start of s and the text after it, or "" and s.

@@ -783,3 +783,26 @@ func TestIDText(t *testing.T) {
 	require.ErrorContains(t, id.UnmarshalText([]byte("ID:AMQP_ULONG:x")), "not an unsigned 64-bit decimal")
 	require.Equal(t, ulongID(1), id)
 }
+
+// Every byte at every place is read as encoding/hex and google/uuid read it.
+func TestParseIDEveryDigit(t *testing.T) {
+	for _, c := range []struct {
+		marker, valid string
+		parse         func(string) (any, error)
+	}{
+		{"ID:AMQP_UUID:", "0f1e2d3c-4B5A-6978-8796-a5b4C3D2E1F0", func(s string) (any, error) { return uuid.Parse(s) }},
+		{"ID:AMQP_BINARY:", "0123456789abcdefABCDEF", func(s string) (any, error) { return hex.DecodeString(s) }},
+	} {
+		for i := range len(c.valid) * 256 {
+			text := []byte(c.valid)
+			text[i/256] = byte(i)
+			var want ID
+			if v, err := c.parse(string(text)); err == nil {
+				want, _ = IDFrom(v)
+			}
+			if got, err := ParseID(c.marker + string(text)); got != want || (err != nil) != want.IsZero() {
+				t.Fatalf("ParseID(%s%q) = %v, %v, want %v", c.marker, text, got, err, want)
+			}
+		}
+	}
+}
