@@ -35,7 +35,7 @@ func (c *Client) Unsubscribe(ctx context.Context, from Consumer) error {
 	if err != nil {
 		return err
 	}
-	defer leave()
+	defer leave(ctx)
 	k.transport.Link(l.Name).AllowClose()
 	return o.Receiver.Close(ctx)
 }
@@ -96,8 +96,9 @@ func (c *Client) claim(from Consumer, exclusive bool) (n int, release func(), er
 }
 
 // attachUntilDone attaches a consumer and calls use, again and again, until use returns nil or a
-// Permanent error, the peer refuses the link for good, or ctx ends.
-func (c *Client) attachUntilDone(ctx context.Context, from Consumer, o *ConsumeOptions, use func(*connection, Consumer, *OpenConsumer) error) error {
+// Permanent error, the peer refuses the link for good, or ctx ends. Until leaving ends, it waits for
+// the peer to confirm the end of each link.
+func (c *Client) attachUntilDone(ctx, leaving context.Context, from Consumer, o *ConsumeOptions, use func(*connection, Consumer, *OpenConsumer) error) error {
 	n, release, err := c.claim(from, false)
 	if err != nil {
 		return err
@@ -118,7 +119,7 @@ func (c *Client) attachUntilDone(ctx context.Context, from Consumer, o *ConsumeO
 		if err == nil {
 			since := time.Now()
 			err, existed = use(k, from, open), true
-			leave()
+			leave(leaving)
 			pause.lasted(time.Since(since))
 			if permanent, ok := err.(*permanentError); ok {
 				return permanent.error

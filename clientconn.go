@@ -3,7 +3,6 @@ package amqpjms
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"sync"
@@ -19,6 +18,8 @@ const (
 	leaveLimit = 5 * time.Second // for the peer to confirm the end of a link
 	flushLimit = 2 * time.Second // for sends in flight at Close
 )
+
+const errAttachUnanswered = reason("the peer did not answer the attach")
 
 // A connection is one connection of a Client, with the links that end with it. Each link has a session
 // of its own, so that one which is blocked or refused harms no other.
@@ -123,7 +124,7 @@ func (k *connection) attach(wanted context.Context, f func(context.Context) erro
 	defer context.AfterFunc(wanted, func() { time.AfterFunc(leaveLimit, giveUp) })()
 	err := f(ctx)
 	if err != nil && ctx.Err() != nil {
-		return errors.New("the peer did not answer the attach")
+		return errAttachUnanswered
 	}
 	return err
 }
@@ -138,8 +139,9 @@ func (k *connection) fits(l *Link) error {
 	return nil
 }
 
-// receive attaches a consumer once there is room. Unless it fails, the caller must call leave.
-func (k *connection) receive(ctx context.Context, from Consumer, l Link, options *amqp.ReceiverOptions) (_ *OpenConsumer, leave func(), _ error) {
+// receive attaches a consumer once there is room. Unless it fails, the caller must call leave, whose
+// context limits only the wait for the peer.
+func (k *connection) receive(ctx context.Context, from Consumer, l Link, options *amqp.ReceiverOptions) (_ *OpenConsumer, leave func(context.Context), _ error) {
 	if err := k.fits(&l); err != nil {
 		return nil, nil, err
 	}
@@ -168,17 +170,18 @@ func (k *connection) receive(ctx context.Context, from Consumer, l Link, options
 			}
 		})
 	})
-	leave = func() {
+	leave = func(ctx context.Context) {
 		cancel()
 		select {
 		case <-left:
+		case <-ctx.Done():
 		case <-time.After(leaveLimit):
 		}
 	}
 	select {
 	case err := <-attached:
 		if err != nil {
-			leave()
+			leave(ctx)
 			return nil, nil, err
 		}
 		return o, leave, nil

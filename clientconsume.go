@@ -24,6 +24,7 @@ type ConsumeOptions struct {
 	SkipExpired    bool
 
 	// Attempts is how often a delivery is handled before it is given up; 0 means until it succeeds.
+	// An attempt that fails while Consume is stopping does not count.
 	Attempts int
 
 	// DeadLetter is the queue for messages that are given up. The copy has no expiration or delay, and
@@ -81,11 +82,11 @@ func (c *Client) Consume(ctx context.Context, from Consumer, o *ConsumeOptions, 
 	defer cancel()
 	defer context.AfterFunc(c.consuming, cancel)()
 
-	err := c.attachUntilDone(ctx, from, &options, func(k *connection, from Consumer, open *OpenConsumer) error {
+	err := c.attachUntilDone(ctx, c.life, from, &options, func(k *connection, from Consumer, open *OpenConsumer) error {
 		if options.Attached != nil {
 			options.Attached()
 		}
-		s := &consumption{client: c, conn: k, options: &options, workers: options.workers(from)}
+		s := &consumption{conn: k, options: &options, workers: options.workers(from)}
 		return s.run(ctx, open.Receiver, handle)
 	})
 	if errors.Is(err, errClientClosed) || errors.Is(err, ctx.Err()) && !errors.Is(err, ErrGraceOverrun) && !errors.Is(err, errUnauthorized) {
@@ -135,14 +136,18 @@ func (o *ConsumeOptions) check(from Consumer) error {
 
 const (
 	errAborted  = reason("the peer aborted the delivery")
+	errDropped  = reason("the delivery ended with its session")
 	errTooLarge = reason("message too large")
 )
 
 // view reads a received envelope. With errTooLarge, the View has as much as could be read.
 func (k *connection) view(from Consumer, envelope *amqp.Message) (View, error) {
 	encoded, delivery := k.transport.Open(envelope)
-	if delivery == transport.Aborted {
+	switch delivery {
+	case transport.Aborted:
 		return View{}, errAborted
+	case transport.Dropped:
+		return View{}, errDropped
 	}
 	m := new(RawMessage)
 	err := m.Parse(encoded)
@@ -156,12 +161,12 @@ func (k *connection) view(from Consumer, envelope *amqp.Message) (View, error) {
 
 // A consumption is the workPolicy of one attach of Consume.
 type consumption struct {
-	client    *Client
 	conn      *connection
 	options   *ConsumeOptions
 	workers   *Workers
 	stop      context.CancelCauseFunc
-	tooLarge  error
+	stopping  <-chan struct{} // closed by stop, or when Consume is to end
+	barrier   error           // of a message that stays at the broker, and that no later one may overtake
 	lastStall time.Time
 }
 
@@ -169,12 +174,13 @@ type consumption struct {
 func (s *consumption) run(ctx context.Context, link workSource, handle func(context.Context, View) error) error {
 	ctx, s.stop = context.WithCancelCause(ctx)
 	defer s.stop(nil)
-	s.workers.Logger = s.client.log
+	s.stopping = ctx.Done()
+	s.workers.Logger = s.conn.client.log
 	r := &workRun{Workers: s.workers, policy: s, link: link, givesUp: true,
 		handle: func(ctx context.Context, v View) (Outcome, error) { return Accepted, handle(ctx, v) }}
 	err := r.run(ctx)
 	if errors.Is(err, ErrGraceOverrun) && ctx.Err() == nil { // a new link would let others overtake them
-		s.client.log.WarnContext(ctx, "amqpjms: waiting for handlers before attaching again", "error", err)
+		s.workers.Logger.WarnContext(ctx, "amqpjms: waiting for handlers before attaching again", "error", err)
 		await(ctx, &r.handlers)
 	}
 	switch cause := context.Cause(ctx); {
@@ -188,23 +194,29 @@ func (s *consumption) run(ctx context.Context, link workSource, handle func(cont
 
 func (s *consumption) view(envelope *amqp.Message) (View, error) {
 	v, err := s.conn.view(s.workers.Consumer, envelope)
-	if errors.Is(err, errTooLarge) {
-		s.tooLarge = err
+	if (errors.Is(err, errTooLarge) || errors.Is(err, errDropped)) && !s.workers.flushes() {
+		s.barrier = err
 	}
-	return v, cmp.Or(s.tooLarge, err) // no later message may overtake that one
+	return v, cmp.Or(s.barrier, err)
 }
 
 func (s *consumption) failed(ctx context.Context, d *delivery, err error) Outcome {
 	log, attempt := s.workers.log(d), d.retries+1
+	curable := d.err == nil && !errors.As(err, new(*permanentError))
 	switch {
 	case errors.Is(d.err, errAborted):
 		return Accepted
+	case errors.Is(d.err, errDropped):
+		return 0 // the run is about to end with its link
 	case errors.Is(d.err, errTooLarge) && d.retries == 0: // not the error of a handler's Request
 		if s.stop(err); s.workers.Consumer.PreSettled {
 			return Released
 		}
 		return 0 // it is released with the rest, in order
-	case d.err == nil && attempt != s.options.Attempts && !errors.As(err, new(*permanentError)):
+	case curable && (isDone(s.stopping) || s.conn.lost()) && !s.workers.flushes(): // which may be why it failed
+		log.WarnContext(ctx, "amqpjms: handler failed while its link was ending, the message returns to the broker", "error", err)
+		return 0
+	case curable && attempt != s.options.Attempts:
 		log.WarnContext(ctx, "amqpjms: handler failed, will retry", "attempt", attempt, "error", err)
 		return 0
 	case s.options.DeadLetter.IsZero():
@@ -225,7 +237,7 @@ func (s *consumption) failed(ctx context.Context, d *delivery, err error) Outcom
 func (s *consumption) deadLetter(ctx context.Context, d *delivery) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second) // so that a full queue is logged
 	defer cancel()
-	return s.client.send(ctx, s.options.DeadLetter, func(k *connection, dst []byte) ([]byte, error) {
+	return s.conn.client.send(ctx, s.options.DeadLetter, func(k *connection, dst []byte) ([]byte, error) {
 		return k.complete(s.workers.Consumer).appendDeadLetter(dst, d.view.Encoded(), s.options.DeadLetter, summary(d.err), time.Now())
 	})
 }
@@ -235,6 +247,6 @@ func (s *consumption) stalled() {
 		return
 	}
 	s.lastStall = time.Now()
-	s.client.log.Warn("amqpjms: consumer stalled, as all held messages wait for a retry or their group: raise ConsumeOptions.Held, or set ConsumeOptions.Attempts",
+	s.workers.Logger.Warn("amqpjms: consumer stalled, as all held messages wait for a retry or their group: raise ConsumeOptions.Held, or set ConsumeOptions.Attempts",
 		"source", s.workers.Consumer.Destination.String(), "held", s.workers.Held)
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/stretchr/testify/require"
 )
@@ -183,5 +184,62 @@ func TestClientConsumeOptionErrors(t *testing.T) {
 		}
 		require.ErrorContains(t, g.Consume(t.Context(), fromQueue("q"), nil, nil), "handler")
 		require.Zero(t, g.frames("attach", ""))
+	})
+}
+
+// A handler often uses something that ends with the service, such as the context of Consume.
+func TestClientConsumeKeepsMessageThatFailsAtStop(t *testing.T) {
+	withRigs(t, map[string]Destination{"rejected": {}, "dead letter": Queue.Named("dead")}, func(t *testing.T, g *rig, dead Destination) {
+		g.dial()
+		g.publish("q", "1")
+		service := g.within(time.Second)
+		require.NoError(t, g.Consume(service, fromQueue("q"), &ConsumeOptions{Attempts: 1, DeadLetter: dead}, func(context.Context, View) error {
+			<-service.Done()
+			return service.Err()
+		}))
+		require.Len(t, g.stored("q"), 1)
+		require.NotContains(t, g.logs.String(), "given up")
+	})
+}
+
+func TestClientConsumeHandlesPreSettledBehindLargeMessage(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.options.MaxMessageSize = 1000
+		g.dial()
+		g.publish("q", "1", strings.Repeat("x", 2000), "3")
+		err := <-g.consume(Consumer{Destination: Queue.Named("q"), PreSettled: true}, &ConsumeOptions{Held: 3}, nil)
+		require.ErrorContains(t, err, "ClientOptions.MaxMessageSize")
+		require.Equal(t, "1 3", g.handled.String())
+	})
+}
+
+// The transport drops a message of several frames with its session, while go-amqp keeps the others.
+func TestClientConsumeDoesNotOvertakeDroppedMessage(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		k := g.last()
+		open := must(k.complete(fromQueue("q")).Open(t.Context(), k.amqp, 1, 2))
+		g.publish("q", "a/"+strings.Repeat("1", 200_000), "a/2")
+		require.NoError(t, open.Leave(t.Context()))
+		s := &consumption{conn: k, workers: &Workers{}}
+		for range 2 {
+			_, err := s.view(open.Receiver.Prefetched())
+			require.Error(t, err)
+			require.Zero(t, s.failed(t.Context(), &delivery{err: err}, err), "no outcome")
+		}
+	})
+}
+
+func TestClientLogsLittleOfSendersText(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		text := "\x1b[2J\n" + strings.Repeat("x", 10_000)
+		g.answer(text, amqptest.Answer{Refuse: "amqp:unauthorized-access"})
+		m := &amqp.Message{Properties: &amqp.MessageProperties{MessageID: text, ReplyTo: &text}, Value: "1"}
+		g.broker.Publish("q", must(m.MarshalBinary()))
+		g.consume(fromQueue("q"), &ConsumeOptions{Attempts: 1}, g.echo)
+		require.Less(t, len(g.logs.String()), 1000)
+		require.Contains(t, g.logs.String(), "given up")
+		require.NotContains(t, g.echo(t.Context(), viewAsReceived(m)).Error(), "\x1b")
 	})
 }

@@ -64,7 +64,7 @@ func noReply(from Destination, err error) error {
 	if err == nil {
 		return nil
 	}
-	return outcomeUnknown(fmt.Errorf("no reply from %v: %w", from, err))
+	return outcomeUnknown(fmt.Errorf("no reply from %s: %w", quoteDestination(from), err))
 }
 
 // requestBySelector sends a request, and consumes the reply with one of the ids from m.ReplyTo.
@@ -80,7 +80,7 @@ func (c *Client) requestBySelector(ctx context.Context, p Producer, m *Message, 
 	from := Consumer{Destination: m.ReplyTo, Selector: strings.Join(selectors, " OR ")}
 	var reply View
 	var sent bool
-	err := c.attachUntilDone(ctx, from, &ConsumeOptions{}, func(k *connection, from Consumer, o *OpenConsumer) error {
+	err := c.attachUntilDone(ctx, ctx, from, &ConsumeOptions{}, func(k *connection, from Consumer, o *OpenConsumer) error {
 		if !sent {
 			_, err := c.sendMessage(ctx, p, m)
 			if sent = !errors.Is(err, ErrNotSent); !sent {
@@ -98,7 +98,7 @@ func (c *Client) requestBySelector(ctx context.Context, p Producer, m *Message, 
 			if reply, err = k.view(from, envelope); err == nil {
 				_ = Accepted.settle(k.ctx, o.Receiver, envelope) // the caller has the reply in any case
 			}
-			if !errors.Is(err, errAborted) {
+			if !errors.Is(err, errAborted) && !errors.Is(err, errDropped) {
 				return Permanent(err)
 			}
 		}
@@ -132,7 +132,7 @@ func (c *Client) Reply(ctx context.Context, request View, m *Message) error {
 	if _, err = c.sendMessage(ctx, p, &reply); err == nil || !isGone(err, a.Destination) {
 		return err
 	}
-	c.log.WarnContext(ctx, "amqpjms: reply dropped, the requester has left", "to", a.Destination.String(), "error", err)
+	c.log.WarnContext(ctx, "amqpjms: reply dropped, the requester has left", "error", err)
 	return nil
 }
 
@@ -165,14 +165,19 @@ func (k *connection) openReplies() (*replyQueue, error) {
 	if err != nil {
 		return nil, err
 	}
-	o, leave, err := k.receive(k.ctx, from, l, options)
+	ctx, cancel := context.WithTimeout(k.ctx, connectLimit) // or all later requests would wait for it too
+	defer cancel()
+	o, leave, err := k.receive(ctx, from, l, options)
+	if err == context.DeadlineExceeded { // not that of a caller
+		return nil, errAttachUnanswered
+	}
 	if err != nil {
 		return nil, err
 	}
 	from.Destination = o.Destination
 	q := &replyQueue{destination: o.Destination, lost: make(chan struct{})}
 	k.spawn(&k.tasks, func() {
-		defer leave()
+		defer leave(k.ctx)
 		defer close(q.lost)
 		defer k.replies.reset()
 		for q.err == nil {

@@ -3,9 +3,11 @@ package amqpjms
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -160,5 +162,54 @@ func TestClientReplyToRequesterThatLeft(t *testing.T) {
 		g.dial()
 		require.ErrorIs(t, g.echo(t.Context(), requestWithHeader(amqp.MessageHeader{})), row.want)
 		require.Equal(t, row.want == nil, strings.Contains(g.logs.String(), "the requester has left"))
+	})
+}
+
+// A mutedConn drops what is written once muted is set.
+type mutedConn struct {
+	net.Conn
+	muted atomic.Bool
+}
+
+func (c *mutedConn) Write(b []byte) (int, error) {
+	if c.muted.Load() {
+		return len(b), nil
+	}
+	return c.Conn.Write(b)
+}
+
+func TestClientCallEndsWithContextAtSilentBroker(t *testing.T) {
+	withRigs(t, map[string]func(context.Context, *rig) error{
+		"Request": func(ctx context.Context, g *rig) error {
+			_, err := g.Request(ctx, toQueue("q"), &Message{ReplyTo: Queue.Named("replies")})
+			return err
+		},
+		"Unsubscribe": func(ctx context.Context, g *rig) error { return g.Unsubscribe(ctx, newsSubscriber()) },
+	}, func(t *testing.T, g *rig, call func(context.Context, *rig) error) {
+		conn := new(mutedConn)
+		defer conn.muted.Store(false) // or go-amqp waits on a mutex at Close, which stops the bubble's clock
+		g.broker.Answer = func(amqptest.Attach) amqptest.Answer {
+			conn.muted.Store(true)
+			return amqptest.Answer{}
+		}
+		conn.Conn = g.broker.Dial()
+		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) { return conn, nil }
+		g.dial()
+		start := time.Now()
+		require.ErrorIs(t, call(g.within(time.Second), g), context.DeadlineExceeded)
+		require.Equal(t, time.Second, time.Since(start))
+	})
+}
+
+func TestClientRequestRecoversFromUnansweredAttach(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		start := time.Now()
+		g.broker.Answer = func(a amqptest.Attach) amqptest.Answer {
+			return amqptest.Answer{Silence: a.Dynamic && time.Since(start) < time.Second}
+		}
+		g.dial()
+		g.consume(fromQueue("q"), nil, g.echo)
+		requireFate(t, <-g.request(NewText("1")), ErrNotSent)
+		require.NoError(t, <-g.request(NewText("2")))
 	})
 }

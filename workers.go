@@ -164,10 +164,10 @@ func (w *Workers) failed(ctx context.Context, d *delivery, err error) (o Outcome
 	return o
 }
 
-// log returns the logger for a message.
+// log returns the logger for a message. It cuts the id, whose length the sender chooses.
 func (w *Workers) log(d *delivery) *slog.Logger {
 	id, _ := d.view.MessageID()
-	return cmp.Or(w.Logger, slog.Default()).With("source", w.Consumer.Destination.String(), "id", id.JMSMessageID())
+	return cmp.Or(w.Logger, slog.Default()).With("source", w.Consumer.Destination.String(), "id", fmt.Sprintf("%.200s", id.JMSMessageID()))
 }
 
 // skips reports whether a message is to be skipped because it has expired.
@@ -178,6 +178,10 @@ func (w *Workers) skips(v View) bool {
 	at, _ := v.Expiration() // a malformed one is for the handler to see
 	return at > 0 && time.Now().UnixMilli() > at
 }
+
+// flushes reports whether held messages must be handled before a run ends, because the broker no
+// longer has them.
+func (w *Workers) flushes() bool { return w.Consumer.PreSettled && !w.Consumer.Browse }
 
 // returns reports whether a message with this outcome may be delivered again.
 func (w *Workers) returns(o Outcome) bool {

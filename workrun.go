@@ -113,10 +113,6 @@ func (r *workRun) run(ctx context.Context) error {
 	return r.releaseRest(settling)
 }
 
-// flushes reports whether held messages must be handled before the run ends, because the broker no
-// longer has them.
-func (r *workRun) flushes() bool { return r.Consumer.PreSettled && !r.Consumer.Browse }
-
 // withGrace returns a context that ends after Grace.
 func (r *workRun) withGrace(ctx context.Context) (context.Context, func()) {
 	if r.Grace == 0 {

@@ -17,7 +17,8 @@ const (
 type Delivery uint8
 
 const (
-	Aborted  Delivery = iota // nothing: the peer took it back, or its session has ended
+	Dropped  Delivery = iota // nothing is left, as its session has ended
+	Aborted                  // nothing, as the peer took it back
 	TooLarge                 // only its start
 	Whole
 )
@@ -64,7 +65,7 @@ func (c *Conn) envelop(f *frame, prefix []byte) []byte {
 	a.add(f.payload, r.maxMessage)
 	switch f.payload = nil; {
 	case aborted: // go-amqp would not count it, and so lose a credit
-		*a = assembly{}
+		*a = assembly{delivery: Aborted}
 		f.count = transferSettled
 		f.setFlag(transferSettled, true)
 	case more:
