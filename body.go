@@ -680,7 +680,8 @@ type contentType struct {
 
 func parseContentType(s string) contentType {
 	c := contentType{text: s}
-	if s == "" {
+	if s == "" || s == contentOctetStream || s == contentJavaObject { // parsing would allocate
+		c.media = s
 		return c
 	}
 	media, params, err := mime.ParseMediaType(s)

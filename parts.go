@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
@@ -18,37 +19,34 @@ import (
 // message. Delivery annotations, the footer, and annotations with a number as key are left out. If
 // the consumer's Peer cannot write the message's delay, that of the Stamp has the form it came in.
 func (v View) Parts() (s Stamp, m Message, err error) {
-	p := parts{s: &s, m: &m, from: v.from()}
-	s.Peer = p.from.peer
+	from := v.from()
+	s.Peer, s.Destination = from.peer, from.destination
+	var p pending
 	if v.raw != nil {
-		err = p.read(v.raw)
+		err = p.read(v.raw, &s, &m)
 	} else {
-		err = p.take(v)
+		err = p.take(v, &s, &m)
 	}
 	if err == nil {
-		err = p.setTimes()
+		err = p.setTimes(&s, from.received)
 	}
 	if err != nil {
 		return Stamp{}, Message{}, err
 	}
-	s.Header = s.Header.Explicit(p.from.nodeDefault)
+	s.Header.Mode = s.Header.Mode.or(from.nodeDefault)
 	m.Properties, m.Annotations = firstOfEach(m.Properties), firstOfEach(m.Annotations)
-	return s, m, nil
+	return // naming the results would copy them
 }
 
-// parts collects the results of [View.Parts].
-type parts struct {
-	s    *Stamp
-	m    *Message
-	from *reception
-
+// pending holds the times of a message, which depend on several sections.
+type pending struct {
 	delays delays
 	expiry number
 }
 
 // take collects the parts of a decoded message. Entries are sorted by name.
-func (p *parts) take(v View) error {
-	s, m, decoded := p.s, p.m, v.message()
+func (p *pending) take(v View, s *Stamp, m *Message) error {
+	decoded := v.message()
 	var to Opt[string]
 	var errs [13]error
 	s.Header, errs[0] = HeaderFrom(decoded.Header)
@@ -88,16 +86,18 @@ func (p *parts) take(v View) error {
 }
 
 // read collects the parts of an encoded message.
-func (p *parts) read(raw *RawMessage) error {
-	p.s.Header = raw.Header
+func (p *pending) read(raw *RawMessage, s *Stamp, m *Message) error {
+	s.Header = raw.Header
 	var own ownAnnotations
-	if err := p.readAnnotations(raw, &own); err != nil {
+	if err := readAnnotations(raw, &own, m); err != nil {
 		return err
 	}
-	if err := p.readFields(raw, &own); err != nil {
+	end := len(raw.msg) - len(raw.Body)
+	text := string(raw.msg[end-len(raw.ApplicationProperties)-len(raw.Properties) : end])
+	if err := p.readFields(raw, text, &own, s, m); err != nil {
 		return err
 	}
-	if err := p.readProperties(raw, &own); err != nil {
+	if err := readProperties(raw, text[len(raw.Properties):], &own, s, m); err != nil {
 		return err
 	}
 	for _, form := range delayOrder {
@@ -106,8 +106,8 @@ func (p *parts) read(raw *RawMessage) error {
 			break
 		}
 	}
-	p.m.Body.Annotation = kindByte(own.kind.number())
-	_, err := raw.readBody(&p.m.Body, keepData, decodeSection)
+	m.Body.Annotation = kindByte(own.kind.number())
+	_, err := raw.readBody(&m.Body, keepData, decodeSection)
 	return err
 }
 
@@ -141,7 +141,7 @@ func (a *ownAnnotations) named(name string) *RawValue {
 	return nil
 }
 
-func (p *parts) readAnnotations(raw *RawMessage, own *ownAnnotations) error {
+func readAnnotations(raw *RawMessage, own *ownAnnotations, m *Message) error {
 	if raw.MessageAnnotations == nil {
 		return nil
 	}
@@ -157,7 +157,7 @@ func (p *parts) readAnnotations(raw *RawMessage, own *ownAnnotations) error {
 			if err := cmp.Or(checkSymbol(v.what, v.name), v.err); err != nil {
 				return err
 			}
-			p.m.Annotations = append(p.m.Annotations, v.entry(isJMSType(v.s.typ)))
+			m.Annotations = append(m.Annotations, v.entry(isJMSType(v.s.typ)))
 		case *place == nil:
 			*place = encoded
 		}
@@ -166,10 +166,11 @@ func (p *parts) readAnnotations(raw *RawMessage, own *ownAnnotations) error {
 	return raw.sectionError(&r, SectionMessageAnnotations)
 }
 
-func (p *parts) readFields(raw *RawMessage, own *ownAnnotations) (err error) {
-	s, m := p.s, p.m
-	s.Destination = p.from.destination
-	r := newTextReader(raw.msg[raw.first:raw.end])
+func (p *pending) readFields(raw *RawMessage, text string, own *ownAnnotations, s *Stamp, m *Message) (err error) {
+	consumers := s.Destination.Kind
+	start := raw.end - len(raw.Properties)
+	r := textReader{copied: text}
+	r.Reset(raw.Properties, raw.first-start)
 	var f PropertiesField
 	for i := 0; i < raw.count && r.Err() == nil; i++ {
 		if f = PropertiesField(i); r.Null() {
@@ -182,13 +183,13 @@ func (p *parts) readFields(raw *RawMessage, own *ownAnnotations) (err error) {
 			s.UserID, err = jmsxUserID(r.Binary())
 		case FieldTo:
 			if s.Address = r.text(); s.Address != "" {
-				s.Destination = p.destination(s.Address, own.to, own.toType)
+				s.Destination = s.Peer.destination(s.Address, annotatedKind(own.to, own.toType), consumers)
 			}
 		case FieldSubject:
 			m.Type = Some(r.text())
 		case FieldReplyTo:
 			if address := r.text(); address != "" {
-				m.ReplyTo = p.destination(address, own.replyTo, own.replyType)
+				m.ReplyTo = s.Peer.destination(address, annotatedKind(own.replyTo, own.replyType), consumers)
 			}
 		case FieldCorrelationID:
 			m.CorrelationID = r.id()
@@ -209,13 +210,13 @@ func (p *parts) readFields(raw *RawMessage, own *ownAnnotations) (err error) {
 		}
 	}
 	if r.Done(); r.Err() != nil {
-		return wireError(f.String(), raw.first, r.Err())
+		return wireError(f.String(), start, r.Err())
 	}
 	return err
 }
 
-// destination returns the destination of an address, given the two annotations for its kind.
-func (p *parts) destination(address string, annotation, legacy RawValue) Destination {
+// annotatedKind is [DestinationKindFrom] for encoded values.
+func annotatedKind(annotation, legacy RawValue) DestinationKind {
 	kind := UnknownKind
 	if annotation != nil {
 		a, _ := annotation.scalar()
@@ -225,21 +226,22 @@ func (p *parts) destination(address string, annotation, legacy RawValue) Destina
 		a, _ := legacy.scalar()
 		kind = kindFromText(&a)
 	}
-	return p.from.peer.destination(address, kind, p.from.destination.Kind)
+	return kind
 }
 
-func (p *parts) readProperties(raw *RawMessage, own *ownAnnotations) error {
+func readProperties(raw *RawMessage, text string, own *ownAnnotations, s *Stamp, m *Message) error {
 	if raw.ApplicationProperties == nil {
 		return nil
 	}
-	r := newTextReader(raw.ApplicationProperties)
+	r := textReader{copied: text}
+	r.Reset(raw.ApplicationProperties, 0)
 	readSection(&r.Reader)
 	outer, n := r.Map()
 	entries := make([]Entry, 0, min(n, 32)) // do not trust n for the size
 	for ; n > 0 && r.Err() == nil; n-- {
 		name := r.text()
 		switch t := r.Next(); {
-		case View{at: p.from}.hidden(name):
+		case s.Peer.Delay == DelayProperty && name == propertyScheduledDelay:
 			if delay := r.Value(); own.delays[DelayProperty] == nil {
 				own.delays[DelayProperty] = delay
 			}
@@ -252,21 +254,20 @@ func (p *parts) readProperties(raw *RawMessage, own *ownAnnotations) error {
 		case t == wire.String:
 			entries = append(entries, Entry{name, r.text()})
 		default:
-			var s scalar
-			s.read(&r.Reader)
-			entries = append(entries, Entry{name, s.value()})
+			var v scalar
+			v.read(&r.Reader)
+			entries = append(entries, Entry{name, v.value()})
 		}
 	}
 	if len(entries) > 0 {
-		p.m.Properties = entries
+		m.Properties = entries
 	}
 	r.Leave(outer)
 	return raw.sectionError(&r.Reader, SectionApplicationProperties)
 }
 
 // setTimes sets the times of the stamp, and a form in which its delay can be written.
-func (p *parts) setTimes() (err error) {
-	s := p.s
+func (p *pending) setTimes(s *Stamp, received time.Time) (err error) {
 	if s.Timestamp, _, err = p.delays.creation(); err != nil {
 		return err
 	}
@@ -279,7 +280,7 @@ func (p *parts) setTimes() (err error) {
 			s.Peer.Delay = p.delays.form
 		}
 	}
-	s.Expiration, err = expiration(p.expiry, s.Header.TTL, p.from.received)
+	s.Expiration, err = expiration(p.expiry, s.Header.TTL, received)
 	return err
 }
 
@@ -305,8 +306,21 @@ func isPlainProperty(name string, t wire.Type) bool {
 	if !isJMSType(t) && t != wire.Null {
 		return false
 	}
+	if isWord(name) {
+		return true
+	}
 	_, err := Editor{}.PropertyKey(name)
-	return err == nil && (strings.IndexByte(name, '_') < 0 || UnescapePropertyName(name) == name)
+	return err == nil && UnescapePropertyName(name) == name
+}
+
+// isWord reports whether a name has only ASCII letters and starts in lower case, as most do.
+func isWord(name string) bool {
+	for i := range len(name) {
+		if c := name[i] | 0x20; c < 'a' || c > 'z' {
+			return false
+		}
+	}
+	return name != "" && name[0] >= 'a'
 }
 
 // entry returns an Entry with the plain Go value of a scalar, or else with v itself.
@@ -319,11 +333,20 @@ func (v Value) entry(plain bool) Entry {
 
 // firstOfEach removes the entries whose name came before, which AMQP forbids [amqp 1.6.23].
 func firstOfEach(entries []Entry) []Entry {
-	if len(entries) < 2 {
-		return entries
+	var seen uint64 // a bit for each name: most differ in length or in their last byte
+	for i := range entries {
+		name := entries[i].Name
+		bit := uint64(1)
+		if name != "" {
+			bit <<= (5*uint(len(name)) + uint(name[len(name)-1])) % 64
+		}
+		if seen&bit != 0 {
+			var names nameSet
+			return slices.DeleteFunc(entries, func(e Entry) bool { return !names.add(e.Name) })
+		}
+		seen |= bit
 	}
-	var names nameSet
-	return slices.DeleteFunc(entries, func(e Entry) bool { return !names.add(e.Name) })
+	return entries
 }
 
 // A textReader cuts the strings of a section from one copy, instead of allocating each.
@@ -332,10 +355,8 @@ type textReader struct {
 	copied string
 }
 
-func newTextReader(b []byte) textReader { return textReader{wire.NewReader(b), string(b)} }
-
 func (r *textReader) text() string {
-	n := len(readText(&r.Reader))
+	n := len(r.Text())
 	return r.copied[r.Offset()-n : r.Offset()]
 }
 

@@ -300,6 +300,6 @@ func TestPartsErrors(t *testing.T) {
 func TestPartsAllocs(t *testing.T) {
 	_, b := typicalMessage(t, 1<<16)
 	raw := parseRaw(t, b)
-	// The text of two sections, the lists of properties and of data, and one string in an Entry.
-	allocs(t, 5, "Parts", func() { _, _, _ = Consumer{}.ViewRaw(raw, sentAt()).Parts() })
+	// The text before the body, the lists of properties and of data, and one string in an Entry.
+	allocs(t, 4, "Parts", func() { _, _, _ = Consumer{}.ViewRaw(raw, sentAt()).Parts() })
 }

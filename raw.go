@@ -353,12 +353,7 @@ func (m *RawMessage) text(f PropertiesField) (b []byte, ok bool, err error) {
 }
 
 // readText reads a string or a symbol, which go-amqp does not tell apart.
-func readText(r *wire.Reader) []byte {
-	if r.Next() == wire.Symbol {
-		return r.Symbol()
-	}
-	return r.String()
-}
+func readText(r *wire.Reader) []byte { return r.Text() }
 
 // binary returns a binary field of the properties.
 func (m *RawMessage) binary(f PropertiesField) (b []byte, err error) {
@@ -544,7 +539,7 @@ func (m *RawMessage) Sections() iter.Seq2[Section, error] {
 // and does not allocate.
 func (m *RawMessage) BodySections() iter.Seq2[Section, error] {
 	return func(yield func(Section, error) bool) {
-		base := m.offset(SectionData)
+		base := len(m.msg) - len(m.Body)
 		r := wire.NewReader(m.Body)
 		var before SectionKind
 		for r.Len() > 0 {
