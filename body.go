@@ -182,8 +182,9 @@ func kindOf(annotation any, contentType string, form bodyForm, value any) Messag
 //
 // A missing body becomes an empty data section in a BytesMessage, and otherwise an amqp-value null,
 // because some peers end the session without a section. For a peer with NoNullBody it stays
-// missing, and a null is removed.
+// missing, and a null is removed. For a peer with TextAsData, text becomes a data section.
 func (b Body) Outgoing(p Peer) Body {
+	b.textToData(&p)
 	kind := b.Kind()
 	b.Annotation = int8(kind)
 	switch form := b.form(); form {

@@ -379,7 +379,7 @@ func TestBodyToSend(t *testing.T) {
 		{"null object", sb, Body{Annotation: int8(1), Value: null}, Body{Annotation: int8(1)}},
 		{"no bytes", sb, Body{Annotation: int8(3), Value: null}, Body{Annotation: int8(3), Data: empty}},
 		{"no bytes", sb, Body{}, Body{Annotation: int8(3), Data: empty}},
-		{"a text", sb, Body{Value: "a"}, Body{Annotation: int8(5), Value: "a"}},
+		{"a text", sb, Body{Value: "a"}, Body{Annotation: int8(5), ContentType: "text/plain; charset=utf-8", Data: [][]byte{[]byte("a")}}},
 		{"other peer", RabbitMQ(), PlainBody(), Body{Annotation: int8(0), Value: null}},
 	} {
 		was := row.b

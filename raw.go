@@ -347,13 +347,10 @@ func (m *RawMessage) number(f PropertiesField) (n number, err error) {
 func (m *RawMessage) text(f PropertiesField) (b []byte, ok bool, err error) {
 	var r wire.Reader
 	if ok = m.seek(&r, f); ok {
-		b = readText(&r)
+		b = r.Text()
 	}
 	return b, ok, m.checkField(&r, f)
 }
-
-// readText reads a string or a symbol, which go-amqp does not tell apart.
-func readText(r *wire.Reader) []byte { return r.Text() }
 
 // binary returns a binary field of the properties.
 func (m *RawMessage) binary(f PropertiesField) (b []byte, err error) {

@@ -289,7 +289,7 @@ func (m *RawMessage) applicationProperties(yield func(string, Value) bool) {
 	readSection(&r)
 	outer, n := r.Map()
 	for range n {
-		name, v := readText(&r), RawValue(r.Value())
+		name, v := r.Text(), RawValue(r.Value())
 		if r.Err() != nil {
 			break
 		}
