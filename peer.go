@@ -6,7 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
+
+	"github.com/amqpjms/amqpjms/internal/selector"
 )
 
 // Names of message annotations that JMS clients read and write [jms-mapping 3.2] (AMQ-8320).
@@ -79,16 +80,6 @@ func (f DelayForm) milliseconds(at, delay int64) int64 {
 		return delay
 	}
 	return at
-}
-
-// value returns the form's value for a delivery time and a delay in milliseconds: an int64 or a
-// time.Time.
-func (f DelayForm) value(at, delay int64) any {
-	n := f.milliseconds(at, delay)
-	if delayForms[f].timestamp {
-		return time.UnixMilli(n).UTC()
-	}
-	return n
 }
 
 // unfit returns an error if a message, with or without a timestamp, cannot use the form. The error
@@ -309,7 +300,7 @@ func (p Peer) ReplySelector(id ID) (string, error) {
 	default:
 		return "", refuse(fmt.Sprintf("invalid spelling of ids %d (Peer.CorrelationIDs)", p.CorrelationIDs))
 	}
-	return "JMSCorrelationID = '" + strings.ReplaceAll(text, "'", "''") + "'", nil
+	return "JMSCorrelationID = " + selector.Quote(text), nil
 }
 
 // markedAnyhow reports whether s starts with a marker, with or without ID:.
