@@ -270,6 +270,8 @@ func appendValue(b []byte, kind SectionKind, e Entry) (_ []byte, err error) {
 // canBeEntry reports whether an entry can have a value of this type.
 func canBeEntry(v any) bool {
 	switch v.(type) {
+	case int64, string: // the usual ones
+		return true
 	case RawValue, Value, time.Time: // scalarFrom returns none for some of them
 		return true
 	}

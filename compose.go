@@ -126,7 +126,7 @@ func (e Editor) Append(dst []byte, s Stamp, m *Message) ([]byte, error) {
 		b, err = body.appendSections(b, m.More)
 	}
 	if err != nil {
-		return dst, err
+		return dst, concealed(err)
 	}
 	return b, nil
 }

@@ -97,7 +97,6 @@ func (e Editor) SetBody(m *amqp.Message, b Body) {
 		b = b.Outgoing(Peer{NoNullBody: e.Peer.NoNullBody}) // settles the kind before a content-type can
 		b.ContentType, _ = b.contentTypeAfter(had.ContentType, "")
 	}
-	b.textToData(&e.Peer)
 	b = b.Outgoing(e.Peer)
 	if b.ContentType != had.ContentType || b.ContentEncoding != had.ContentEncoding {
 		editProperties(m, func(p *amqp.MessageProperties) {
@@ -464,7 +463,11 @@ func (s Stamp) Apply(m *amqp.Message) error {
 	if err := s.ready(&body); err != nil {
 		return err
 	}
-	sections, err := writable(m, false)
+	kept := *m
+	if len(m.Annotations) == 1 && body.Annotation != nil { // only the kind, which is replaced
+		kept.Annotations = nil
+	}
+	sections, err := writable(&kept, false)
 	if err != nil {
 		return err
 	}
@@ -472,7 +475,6 @@ func (s Stamp) Apply(m *amqp.Message) error {
 		return err
 	}
 	body.Value = sections.Value
-	body.textToData(&s.Peer)
 	body = body.Outgoing(s.Peer)
 	if sections.Annotations, err = s.annotate(sections.Annotations, body.Annotation); err != nil {
 		return err

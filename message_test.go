@@ -209,8 +209,8 @@ func TestEditorErrors(t *testing.T) {
 		set func(*amqp.Message) error
 		err string
 	}{
-		{func(m *amqp.Message) error { return w.SetText(m, "\xff") }, `text "\xff": not valid UTF-8`},
-		{func(m *amqp.Message) error { return Editor{Peer: ServiceBus()}.SetText(m, "\xff") }, `text "\xff": not valid UTF-8`},
+		{func(m *amqp.Message) error { return w.SetText(m, "\xff") }, `text (not shown): not valid UTF-8`},
+		{func(m *amqp.Message) error { return Editor{Peer: ServiceBus()}.SetText(m, "\xff") }, `text (not shown): not valid UTF-8`},
 		{func(m *amqp.Message) error { return w.SetMap(m, map[string]any{"": 1}) }, `key of a map "": empty`},
 		{func(m *amqp.Message) error { return w.SetStream(m, []any{1}) },
 			`value 0 of a stream of type int: want []byte, bool, int8, int16, int32, int64, float32, float64, string or nil`},
@@ -235,8 +235,8 @@ func TestEditorErrors(t *testing.T) {
 		{property("JMSXGroupID", "\xff"), `JMSXGroupID "\xff": not valid UTF-8`},
 		{property("JMS_AMQP_CONTENT_TYPE", "text/pl\u00e4n"), `JMS_AMQP_CONTENT_TYPE "text/plän": not ASCII`},
 		{property("JMS_AMQP_CONTENT_ENCODING", "\x80"), `JMS_AMQP_CONTENT_ENCODING "\x80": not ASCII`},
-		{func(m *amqp.Message) error { return w.SetObject(m, amqp.Symbol("\u00e9")) }, `object "é": not ASCII`},
-		{func(m *amqp.Message) error { return w.SetObject(m, []amqp.Symbol{"e", "\u00e9"}) }, `object "é": not ASCII`},
+		{func(m *amqp.Message) error { return w.SetObject(m, amqp.Symbol("\u00e9")) }, `object (not shown): not ASCII`},
+		{func(m *amqp.Message) error { return w.SetObject(m, []amqp.Symbol{"e", "\u00e9"}) }, `object (not shown): not ASCII`},
 		{property("JMSXGroupSeq", "12"), `JMSXGroupSeq of type string: not an integer from -2^31 to 2^31-1`},
 		{property("JMSXGroupSeq", nil), `JMSXGroupSeq nil: not an integer from -2^31 to 2^31-1`},
 		{property("JMS_AMQP_TTL", nil), `JMS_AMQP_TTL nil: not an integer from 0 to 2^32-1`},
@@ -733,7 +733,7 @@ func TestArrays(t *testing.T) {
 		}
 		for in, m := range map[string]amqp.Message{
 			"amqp-value":                 {Value: row.array},
-			`amqp-value "k"`:             {Value: map[string]any{"k": []any{map[any]any{"a": row.array}}}},
+			"amqp-value in a map":        {Value: map[string]any{"k": []any{map[any]any{"a": row.array}}}},
 			"amqp-sequence":              {Sequence: [][]any{{1, row.array}}},
 			`message-annotations "a"`:    {Annotations: amqp.Annotations{"a": []any{map[string]any{"b": row.array}}}},
 			`footer "a"`:                 {Footer: amqp.Annotations{"a": map[any]any{1: []map[any]any{{true: row.array}}}}},
@@ -750,7 +750,7 @@ func TestArrays(t *testing.T) {
 			}
 			for _, err := range []error{prepared, forwarded, checked} {
 				if row.fails {
-					wantValueError(t, err, "amqpjms: "+in+" "+what+": forward the encoded message with Forwarder.Append")
+					wantValueError(t, err, "amqpjms: "+strings.TrimSuffix(in, " in a map")+" "+what+": forward the encoded message with Forwarder.Append")
 				} else {
 					require.NoError(t, err, in)
 				}
@@ -1052,7 +1052,7 @@ func TestApplySymbols(t *testing.T) {
 		{amqp.Message{DeliveryAnnotations: amqp.Annotations{"\u00fc": true}}, `amqpjms: annotation "ü": not ASCII`},
 		{amqp.Message{Footer: amqp.Annotations{"\u00fc": true}}, `amqpjms: annotation "ü": not ASCII`},
 		{amqp.Message{Annotations: amqp.Annotations{"a": amqp.Symbol("\u00fc")}}, `amqpjms: message-annotations "a" "ü": not ASCII`},
-		{amqp.Message{Value: []any{amqp.Symbol("\u00fc")}}, `amqpjms: amqp-value "ü": not ASCII`},
+		{amqp.Message{Value: []any{amqp.Symbol("\u00fc")}}, `amqpjms: amqp-value (not shown): not ASCII`},
 		{amqp.Message{Annotations: amqp.Annotations{"a\x7f": amqp.Symbol("\x7f"), amqp.Symbol("b"): "\u00fc", int64(-1): true}}, ""},
 	} {
 		_, err := Producer{}.Prepare(&row.m, sentAt())
