@@ -28,8 +28,6 @@ const (
 	wasUnpacked           // the body is not in the form that Artemis's core client gave it
 	wasRedirected         // a Client sends it on to a destination
 	wasGivenUp            // it is a dead letter
-
-	anySend = wasDelivered | wasScheduled | wasUnpacked // what every send looks for
 )
 
 // A brokerProperty is a name by which a broker skips, drops, delays, routes or decodes a message.
@@ -68,7 +66,7 @@ func (h history) outdates(p *brokerProperty) bool { return h&p.staleAfter != 0 }
 
 // outdatesName is outdates for any name, with brokerProperties or brokerAnnotations.
 func (h history) outdatesName(table []brokerProperty, name string) bool {
-	for i := 0; h != 0 && i < len(table); i++ {
+	for i := range table {
 		if p := &table[i]; p.name == name {
 			return h.outdates(p)
 		}
@@ -76,11 +74,18 @@ func (h history) outdatesName(table []brokerProperty, name string) bool {
 	return false
 }
 
-// mayBeStale reports whether a message has an application property that can be stale in any send. Few
-// have, and the others need no history.
-func mayBeStale(has func(name string) bool) bool {
-	for i := range brokerProperties {
-		if p := &brokerProperties[i]; anySend.outdates(p) && has(p.name) {
+// staleInAnySend is the part of brokerProperties that every send looks for. Few messages have one of
+// them, and the others need no history.
+func staleInAnySend() []brokerProperty { return brokerProperties[:4] }
+
+// shortestStale is the length of the shortest name among them.
+const shortestStale = len(propertyJobID)
+
+// mayBeStale reports whether the message may have a property of staleInAnySend.
+func (m *RawMessage) mayBeStale() bool {
+	for i := range staleInAnySend() {
+		// Each encoding of a string has its length before it, and one byte is quicker to find.
+		if name := brokerProperties[i].name; bytes.IndexByte(m.ApplicationProperties, byte(len(name))) >= 0 && m.mentions(name) {
 			return true
 		}
 	}
@@ -194,9 +199,7 @@ func (m *RawMessage) trace(name string) Value {
 
 // mentions reports whether the application properties may have a name, without parsing them.
 func (m *RawMessage) mentions(name string) bool {
-	// Each encoding of a string has its length before it, and one byte is quicker to find.
-	at := bytes.IndexByte(m.ApplicationProperties, byte(len(name)))
-	return at >= 0 && bytes.Contains(m.ApplicationProperties[at:], []byte(name))
+	return bytes.Contains(m.ApplicationProperties, []byte(name))
 }
 
 // history returns the history of a message that is sent with a stamp.
@@ -204,7 +207,9 @@ func (m *Message) history(s *Stamp) history {
 	index := func(name string) int {
 		return slices.IndexFunc(m.Properties, func(p Entry) bool { return p.Name == name && !p.absent() })
 	}
-	if !slices.ContainsFunc(m.Properties, func(p Entry) bool { return anySend.outdatesName(brokerProperties[:], p.Name) }) {
+	if !slices.ContainsFunc(m.Properties, func(p Entry) bool {
+		return len(p.Name) >= shortestStale && (^history(0)).outdatesName(staleInAnySend(), p.Name)
+	}) {
 		return 0
 	}
 	return traces{
@@ -220,8 +225,11 @@ func (m *Message) history(s *Stamp) history {
 
 // removeStale removes the stale properties of a message that goes to a peer.
 func removeStale(m *amqp.Message, to *Peer, delayed bool) {
-	if mayBeStale(func(name string) bool { _, ok := m.ApplicationProperties[name]; return ok }) {
-		tracesOf(m).history(to, delayed).removeFrom(m)
+	for i := range staleInAnySend() {
+		if _, ok := m.ApplicationProperties[brokerProperties[i].name]; ok {
+			tracesOf(m).history(to, delayed).removeFrom(m)
+			return
+		}
 	}
 }
 
@@ -237,14 +245,6 @@ func (h history) removeFrom(m *amqp.Message) {
 			setAnnotation(m, nil, p.name)
 		}
 	}
-}
-
-// appendStale is removeStale for bytes: it appends the entries for a [Change].
-func (m *RawMessage) appendStale(annotations, properties []Entry, to *Peer, delayed bool) (_, _ []Entry) {
-	if !mayBeStale(m.mentions) {
-		return annotations, properties
-	}
-	return m.appendOutdated(annotations, properties, m.traces().history(to, delayed))
 }
 
 // appendOutdated appends the entries of a Change that remove what h outdates.

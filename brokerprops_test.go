@@ -166,3 +166,10 @@ func TestCutBytesAreAnError(t *testing.T) {
 		}
 	}
 }
+
+func TestStaleInAnySend(t *testing.T) {
+	for _, p := range brokerProperties {
+		found := slices.Contains(staleInAnySend(), p) && len(p.name) >= shortestStale
+		assert.Equal(t, p.staleAfter < wasRedirected, found, p.name)
+	}
+}

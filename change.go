@@ -52,14 +52,34 @@ type Change struct {
 // On error it returns dst unchanged. The error is a *[ValueError] for an invalid name or value, and
 // a *[WireError] for a section that is malformed or becomes too long.
 func (c Change) AppendTo(dst []byte, m *RawMessage) ([]byte, error) {
-	more := len(c.DeliveryAnnotations) + len(c.Annotations) + len(c.ApplicationProperties)
-	h := c.Header.v.Explicit(ModeUnset)
-	if more == 0 && !c.DropDeliveryAnnotations && c.Header.ok {
-		return m.appendWithHeader(dst, h), nil
+	if c.entries() == 0 && !c.DropDeliveryAnnotations && c.Header.ok {
+		return m.appendWithHeader(dst, c.Header.v.Explicit(ModeUnset)), nil
 	}
-	out := slices.Grow(dst, headerRoom+len(m.Rest)+more*entryRoom)
+	for _, annotations := range [...][]Entry{c.DeliveryAnnotations, c.Annotations} {
+		for i := range annotations {
+			if err := checkSymbol("annotation", annotations[i].Name); err != nil {
+				return dst, err
+			}
+		}
+	}
+	for i := range c.ApplicationProperties {
+		if err := checkText("property", c.ApplicationProperties[i].Name); err != nil {
+			return dst, err
+		}
+	}
+	return c.appendTo(dst, m)
+}
+
+// entries returns the number of entries in all sections.
+func (c *Change) entries() int {
+	return len(c.DeliveryAnnotations) + len(c.Annotations) + len(c.ApplicationProperties)
+}
+
+// appendTo is AppendTo for entries with valid names.
+func (c *Change) appendTo(dst []byte, m *RawMessage) (_ []byte, err error) {
+	out := slices.Grow(dst, headerRoom+len(m.Rest)+c.entries()*entryRoom)
 	if c.Header.ok {
-		out = h.AppendTo(out)
+		out = c.Header.v.Explicit(ModeUnset).AppendTo(out)
 	} else {
 		out = append(out, m.HeaderSection...)
 	}
@@ -67,7 +87,9 @@ func (c Change) AppendTo(dst []byte, m *RawMessage) ([]byte, error) {
 	if c.DropDeliveryAnnotations {
 		delivery = nil
 	}
-	out, err := m.appendEntries(out, SectionDeliveryAnnotations, delivery, c.DeliveryAnnotations)
+	if len(delivery)+len(c.DeliveryAnnotations) > 0 {
+		out, err = m.appendEntries(out, SectionDeliveryAnnotations, delivery, c.DeliveryAnnotations)
+	}
 	if err == nil {
 		out, err = m.appendEntries(out, SectionMessageAnnotations, m.MessageAnnotations, c.Annotations)
 	}
@@ -90,11 +112,6 @@ const (
 func (m *RawMessage) appendEntries(dst []byte, kind SectionKind, section []byte, entries []Entry) ([]byte, error) {
 	if len(entries) == 0 {
 		return append(dst, section...), nil
-	}
-	for i := range entries {
-		if err := checkName(kind, entries[i].Name); err != nil {
-			return nil, err
-		}
 	}
 	var few [16]bool
 	c := mapChange{kind: kind, entries: entries, done: few[:]}
@@ -187,7 +204,8 @@ func (c *mapChange) replace(dst, section []byte, r *wire.Reader) (_ []byte, err 
 
 // add appends the entries that replaced nothing.
 func (c *mapChange) add(dst []byte) (_ []byte, err error) {
-	for i, e := range c.entries {
+	for i := range c.entries {
+		e := &c.entries[i]
 		if c.done[i] || removes(e.Value) || lastNamed(c, e.Name) != i {
 			continue
 		}
@@ -196,7 +214,7 @@ func (c *mapChange) add(dst []byte) (_ []byte, err error) {
 		} else {
 			dst = wire.AppendSymbol(dst, e.Name)
 		}
-		if dst, err = appendValue(dst, c.kind, e); err != nil {
+		if dst, err = appendValue(dst, c.kind, *e); err != nil {
 			return nil, err
 		}
 		c.n, c.changed = c.n+1, true
@@ -215,14 +233,6 @@ func readName(r *wire.Reader, kind SectionKind) (name []byte, valid bool) {
 		name, _ = key.text(wire.Symbol)
 	}
 	return name, valid
-}
-
-// checkName returns an error for a name that a section cannot have.
-func checkName(kind SectionKind, name string) error {
-	if kind == SectionApplicationProperties {
-		return checkText("property", name)
-	}
-	return checkSymbol("annotation", name)
 }
 
 // lastNamed returns the index of the last entry with a name, or -1.

@@ -1,7 +1,6 @@
 package amqpjms
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -85,7 +84,8 @@ func (m *Message) setFields(f *fieldSettings) {
 // names; on error it returns dst unchanged. It allocates to grow dst, and for maps, prefixes of
 // reply-to, properties that set fields, escaped names, and more than 32 names in a section.
 func (e Editor) Append(dst []byte, s Stamp, m *Message) ([]byte, error) {
-	if slices.ContainsFunc(m.Properties, setsField) {
+	hasFields := slices.ContainsFunc(m.Properties, setsField)
+	if hasFields {
 		fields, err := m.withFields()
 		if err != nil {
 			return dst, err
@@ -99,7 +99,13 @@ func (e Editor) Append(dst []byte, s Stamp, m *Message) ([]byte, error) {
 		replyPeer = &s.Peer
 	}
 	replyTo, err := replyPeer.Address(m.ReplyTo)
-	if err := cmp.Or(err, s.ready(&m.Body), m.check(&s)); err != nil {
+	if err == nil {
+		err = s.ready(&m.Body)
+	}
+	if err == nil {
+		err = m.check(&s)
+	}
+	if err != nil {
 		return dst, err
 	}
 	body := m.Body.Outgoing(Peer{NoNullBody: e.Peer.NoNullBody || s.Peer.NoNullBody})
@@ -117,7 +123,7 @@ func (e Editor) Append(dst []byte, s Stamp, m *Message) ([]byte, error) {
 		return dst, err
 	}
 	b = m.appendFields(b, &s, replyTo, &body)
-	if b, err = e.appendProperties(b, &s, m.Properties, past); err != nil {
+	if b, err = e.appendProperties(b, &s, m.Properties, hasFields, past); err != nil {
 		return dst, err
 	}
 	if asData {
@@ -166,11 +172,20 @@ func (m *Message) withFields() (fieldSettings, error) {
 }
 
 // check returns an error for a field that cannot be written.
-func (m *Message) check(s *Stamp) error {
+func (m *Message) check(s *Stamp) (err error) {
 	if ttl := int64(m.TTL.Or(0)); ttl > 0 && ttl < s.DeliveryDelay {
 		return &ValueError{What: "JMS_AMQP_TTL", Value: milliseconds(ttl), Err: fmt.Errorf("shorter than the delivery delay of %s", milliseconds(s.DeliveryDelay))}
 	}
-	return cmp.Or(checkString("type", m.Type.v), checkString("group id", m.GroupID.v), checkString("reply-to group id", m.ReplyToGroupID.v))
+	if m.Type.ok {
+		err = checkString("type", m.Type.v)
+	}
+	if err == nil && m.GroupID.ok {
+		err = checkString("group id", m.GroupID.v)
+	}
+	if err == nil && m.ReplyToGroupID.ok {
+		err = checkString("reply-to group id", m.ReplyToGroupID.v)
+	}
+	return err
 }
 
 // appendAnnotations appends the message annotations. kind is that of the message, or nil.
@@ -271,14 +286,18 @@ func (m *Message) appendFields(b []byte, s *Stamp, replyTo string, body *Body) [
 			mark()
 		}
 	}
-	id(cmp.Or(m.MessageID, s.MessageID))
+	if m.MessageID.IsZero() {
+		id(s.MessageID)
+	} else {
+		id(m.MessageID)
+	}
 	if field(s.UserID != "") {
 		b = wire.AppendBinary(b, s.UserID)
 		mark()
 	}
 	text(s.Address, !s.Destination.IsZero(), false)
 	text(m.Type.v, m.Type.ok, false)
-	text(replyTo, !m.ReplyTo.IsZero(), false)
+	text(replyTo, m.ReplyTo.Kind.valid(), false)
 	id(m.CorrelationID)
 	text(body.ContentType, body.ContentType != "", true)
 	text(body.ContentEncoding, body.ContentEncoding != "", true)
@@ -297,7 +316,7 @@ func (m *Message) appendFields(b []byte, s *Stamp, replyTo string, body *Body) [
 }
 
 // appendProperties appends the application properties, except those that set fields or are stale.
-func (e *Editor) appendProperties(b []byte, s *Stamp, properties []Entry, past history) ([]byte, error) {
+func (e *Editor) appendProperties(b []byte, s *Stamp, properties []Entry, hasFields bool, past history) ([]byte, error) {
 	if len(properties) == 0 && s.Peer.Delay != DelayProperty {
 		return b, nil
 	}
@@ -308,7 +327,8 @@ func (e *Editor) appendProperties(b []byte, s *Stamp, properties []Entry, past h
 	var seen nameSet
 	for i := range properties {
 		p := &properties[i]
-		if setsField(*p) || p.absent() {
+		received := p.received()
+		if hasFields && setsField(*p) || received && p.absent() {
 			continue
 		}
 		producers := p.Name == propertyScheduledDelay && s.Peer.Delay == DelayProperty
@@ -318,7 +338,7 @@ func (e *Editor) appendProperties(b []byte, s *Stamp, properties []Entry, past h
 			}
 		}
 		key, err := p.Name, error(nil)
-		if p.received() {
+		if received {
 			err = checkText("property", key)
 		} else {
 			key, err = e.checkedKey(key, p.Value)
@@ -333,7 +353,7 @@ func (e *Editor) appendProperties(b []byte, s *Stamp, properties []Entry, past h
 		if b, err = p.appendValue(wire.AppendString(b, key), "property"); err != nil {
 			return b, err
 		}
-		if producers || past.outdatesName(brokerProperties[:], key) {
+		if producers || past != 0 && past.outdatesName(brokerProperties[:], key) {
 			b = b[:entry] // only check it: the producer overrides or removes it
 		} else {
 			n += 2

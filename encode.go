@@ -273,18 +273,24 @@ func endValue(b []byte, start int, what string, t wire.Type, n int) ([]byte, err
 	return wire.End(b, start, t, n), nil
 }
 
-// checkSize returns an error if n bytes, with size and count, exceed AMQP's limit.
+// maxContent is the most bytes that AMQP can carry in a value, beside its size and count.
+const maxContent = math.MaxUint32 - 16
+
+// checkSize returns an error if n bytes exceed AMQP's limit.
 func checkSize(what string, n int) error {
-	const room = 16
-	if uint64(n) > math.MaxUint32-room {
-		return &ValueError{What: what, Value: strconv.Itoa(n) + " bytes", Err: errTooLong}
+	if uint64(n) > maxContent {
+		return tooLong(what, n)
 	}
 	return nil
 }
 
+func tooLong(what string, n int) error {
+	return &ValueError{What: what, Value: strconv.Itoa(n) + " bytes", Err: errTooLong}
+}
+
 // checkString returns an error unless text can be written as a string.
 func checkString(what, text string) error {
-	if !isText(text) {
+	if !wire.IsASCII(text) && !isText(text) {
 		return wrongText(what, text)
 	}
 	return checkSize(what, len(text))

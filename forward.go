@@ -93,8 +93,11 @@ func (f Forwarder) Append(dst, msg []byte, now time.Time) ([]byte, error) {
 	if byProperty {
 		c.ApplicationProperties = []Entry{{Name: propertyScheduledDelay}}
 	}
-	c.Annotations, c.ApplicationProperties = m.appendStale(c.Annotations, c.ApplicationProperties, &f.To, !delay.Due(now))
-	return c.AppendTo(dst, &m)
+	if m.mayBeStale() {
+		past := m.traces().history(&f.To, !delay.Due(now))
+		c.Annotations, c.ApplicationProperties = m.appendOutdated(c.Annotations, c.ApplicationProperties, past)
+	}
+	return c.appendTo(dst, &m)
 }
 
 // Forward returns a message that forwards m now, by the rules of [Forwarder.Append]. It shares most

@@ -142,12 +142,22 @@ func (s *Stamp) ready(b *Body) (err error) {
 	}
 	if s.Address == "" {
 		s.Address, err = s.Peer.Address(s.Destination)
+	} else {
+		err = checkString("to", s.Address)
+	}
+	if err == nil && s.UserID != "" {
+		err = checkString("user id", s.UserID)
+	}
+	if err == nil && b.ContentType != "" {
+		err = checkSymbol("content-type", b.ContentType)
+	}
+	if err == nil && b.ContentEncoding != "" {
+		err = checkSymbol("content-encoding", b.ContentEncoding)
 	}
 	if err == nil && b.form() == formMixed { // [amqp 3.2]
 		err = b.wrong("want one of Data, Sequences and Value")
 	}
-	return cmp.Or(err, checkString("user id", s.UserID), checkString("to", s.Address),
-		checkSymbol("content-type", b.ContentType), checkSymbol("content-encoding", b.ContentEncoding))
+	return err
 }
 
 // checkScheduled returns an error if the application's AMQ_SCHEDULED_DELAY conflicts with a delay
