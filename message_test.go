@@ -244,9 +244,9 @@ func TestEditorErrors(t *testing.T) {
 		{property("JMS_AMQP_TTL", int64(-1)), `JMS_AMQP_TTL -1: not an integer from 0 to 2^32-1`},
 		{property("JMS_AMQP_TTL", int64(1<<32)), `JMS_AMQP_TTL 4294967296: not an integer from 0 to 2^32-1`},
 		{property("JMS_AMQP_TTL", "1"), `JMS_AMQP_TTL of type string: not an integer from 0 to 2^32-1`},
-		{property("JMSXDeliveryCount", int32(1)), `JMSXDeliveryCount 1: cannot be set or removed`},
-		{property("JMSXUserID", "me"), `JMSXUserID of type string: cannot be set or removed: set Producer.UserID`},
-		{property("JMS_AMQP_TYPED_ENCODING", true), `JMS_AMQP_TYPED_ENCODING of type bool: cannot be set or removed: SetObject and SetJavaObject decide`},
+		{property("JMSXDeliveryCount", int32(1)), `JMSXDeliveryCount 1: cannot be set or removed (to copy a received message, use View.Parts)`},
+		{property("JMSXUserID", "me"), `JMSXUserID of type string: cannot be set or removed: set Producer.UserID (to copy a received message, use View.Parts)`},
+		{property("JMS_AMQP_TYPED_ENCODING", true), `JMS_AMQP_TYPED_ENCODING of type bool: cannot be set or removed: SetObject and SetJavaObject decide (to copy a received message, use View.Parts)`},
 		{func(m *amqp.Message) error {
 			return w.SetProperties(m, map[string]any{"JMSXGroupID": "g", "a": "v", "z": 1})
 		}, `property "z" of type int: ` + legal},
