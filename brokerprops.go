@@ -84,7 +84,7 @@ const shortestStale = len(propertyJobID)
 // mayBeStale reports whether the message may have a property of staleInAnySend.
 func (m *RawMessage) mayBeStale() bool {
 	for i := range staleInAnySend() {
-		// Each encoding of a string has its length before it, and one byte is quicker to find.
+		// The first test of mentions is made here too, to save the call.
 		if name := brokerProperties[i].name; bytes.IndexByte(m.ApplicationProperties, byte(len(name))) >= 0 && m.mentions(name) {
 			return true
 		}
@@ -199,7 +199,9 @@ func (m *RawMessage) trace(name string) Value {
 
 // mentions reports whether the application properties may have a name, without parsing them.
 func (m *RawMessage) mentions(name string) bool {
-	return bytes.Contains(m.ApplicationProperties, []byte(name))
+	// Each encoding of a string has its length before it, and one byte is quicker to find.
+	at := bytes.IndexByte(m.ApplicationProperties, byte(len(name)))
+	return at >= 0 && bytes.Contains(m.ApplicationProperties[at:], []byte(name))
 }
 
 // history returns the history of a message that is sent with a stamp.

@@ -143,9 +143,7 @@ func emptyProperties(p *amqp.MessageProperties) bool {
 // would send an empty section.
 func edited[M ~map[K]any, K comparable](m M, more int, edit func(M)) M {
 	own := make(M, len(m)+more)
-	if len(m) > 0 {
-		maps.Copy(own, m)
-	}
+	maps.Copy(own, m)
 	edit(own)
 	if len(own) == 0 {
 		return nil
@@ -451,8 +449,9 @@ func (p Producer) Prepare(m *amqp.Message, now time.Time) (Stamp, error) {
 // Apply sets the fields of the stamp in m: a new header, the properties message-id, user-id, to,
 // absolute-expiry-time and creation-time, x-opt-jms-dest, the delay, and the body and kind that
 // [Body.Outgoing] returns. It removes other delays, x-opt-to-type, the delivery tag, and the stale
-// properties of brokers that docs/java-clients.md lists, such as scheduledJobId. Delivery
-// annotations stay: remove them before resending a received message.
+// properties of brokers that docs/java-clients.md lists, such as scheduledJobId and with it a repeat
+// schedule: delete that property first to keep a new schedule. Delivery annotations
+// stay: remove them before resending a received message.
 //
 // The error, a *[ValueError], is for a delay that the peer does not support, a body of mixed
 // sections, and values that go-amqp cannot write or would change: invalid text, more than 100 nested
