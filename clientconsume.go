@@ -78,6 +78,7 @@ func (c *Client) Consume(ctx context.Context, from Consumer, o *ConsumeOptions, 
 	if most := max(cap(c.last().receiving)-1, 1); c.consumerCount.Add(1) > int64(most) { // one is for replies
 		return invalid("consumer", from.Destination.String(), fmt.Sprintf("the connection has sessions for %d consumers: dial another Client", most))
 	}
+	canceled := ctx.Done()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.consuming, cancel)()
@@ -86,7 +87,7 @@ func (c *Client) Consume(ctx context.Context, from Consumer, o *ConsumeOptions, 
 		if options.Attached != nil {
 			options.Attached()
 		}
-		s := &consumption{conn: k, options: &options, workers: options.workers(from)}
+		s := &consumption{conn: k, options: &options, workers: options.workers(from), canceled: canceled}
 		return s.run(ctx, open.Receiver, handle)
 	})
 	if errors.Is(err, errClientClosed) || errors.Is(err, ctx.Err()) && !errors.Is(err, ErrGraceOverrun) && !errors.Is(err, errUnauthorized) {
@@ -165,7 +166,7 @@ type consumption struct {
 	options   *ConsumeOptions
 	workers   *Workers
 	stop      context.CancelCauseFunc
-	stopping  <-chan struct{} // closed by stop, or when Consume is to end
+	canceled  <-chan struct{} // by the caller of Consume; derived contexts end a moment later
 	barrier   error           // of a message that stays at the broker, and that no later one may overtake
 	lastStall time.Time
 }
@@ -174,7 +175,6 @@ type consumption struct {
 func (s *consumption) run(ctx context.Context, link workSource, handle func(context.Context, View) error) error {
 	ctx, s.stop = context.WithCancelCause(ctx)
 	defer s.stop(nil)
-	s.stopping = ctx.Done()
 	s.workers.Logger = s.conn.client.log
 	r := &workRun{Workers: s.workers, policy: s, link: link, givesUp: true,
 		handle: func(ctx context.Context, v View) (Outcome, error) { return Accepted, handle(ctx, v) }}
@@ -213,10 +213,10 @@ func (s *consumption) failed(ctx context.Context, d *delivery, err error) Outcom
 			return Released
 		}
 		return 0 // it is released with the rest, in order
-	case curable && (isDone(s.stopping) || s.conn.lost()) && !s.workers.flushes(): // which may be why it failed
+	case curable && s.ending() && !s.workers.flushes(): // the end may be why it failed
 		log.WarnContext(ctx, "amqpjms: handler failed while its link was ending, the message returns to the broker", "error", err)
 		return 0
-	case curable && attempt != s.options.Attempts:
+	case curable && (s.options.Attempts == 0 || attempt < s.options.Attempts):
 		log.WarnContext(ctx, "amqpjms: handler failed, will retry", "attempt", attempt, "error", err)
 		return 0
 	case s.options.DeadLetter.IsZero():
@@ -231,6 +231,11 @@ func (s *consumption) failed(ctx context.Context, d *delivery, err error) Outcom
 	}
 	log.ErrorContext(ctx, "amqpjms: message given up and moved to the dead-letter queue", "error", err)
 	return Accepted
+}
+
+// ending reports whether Consume is stopping, or has lost its connection.
+func (s *consumption) ending() bool {
+	return isDone(s.canceled) || s.conn.client.consuming.Err() != nil || s.conn.lost()
 }
 
 // deadLetter copies a message to the dead-letter queue.
