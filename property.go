@@ -100,14 +100,14 @@ func propertyField(name string) *jmsField {
 }
 
 // read returns the field as a property.
-func (f *jmsField) read(v View) Value {
-	var s scalar
-	err := v.readField(f.id, &s)
-	if s.data != nil { // the Value outlives the message's bytes
-		s.text, s.data = string(s.data), nil
-	}
-	p := scalarValue(s, s.typ != wire.None, err)
+func (f *jmsField) read(v View) (p Value) {
 	p.what, p.name = "property", f.name
+	if p.err = v.readField(f.id, &p.s); p.err != nil {
+		p.s = scalar{}
+	} else if p.s.data != nil { // the Value outlives the message's bytes
+		p.s.text, p.s.data = string(p.s.data), nil
+	}
+	p.exists = p.err != nil || p.s.typ != wire.None
 	return p
 }
 

@@ -189,6 +189,7 @@ func TestSelectorBroken(t *testing.T) {
 		{"property, not UTF-8", "a = 'a'", application(1, "\xa1\x01a\xa1\x01\xff"), `amqpjms: property "a" string: string is not valid UTF-8`},
 		{"truncated property before the name", "b = 1", application(2, "\xa1\x01a\x54\x01"), `amqpjms: application-properties "b" at byte 11: unexpected EOF`},
 		{"key not a string before the name", "b = 1", application(2, "\x54\x07\x54\x01\xa1\x01b\x54\x01"), `amqpjms: application-properties "b" at byte 6: key is not a string`},
+		{"more values than bytes", "a = 1", application(3, "\xa1\x01a\x54\x01"), `amqpjms: application-properties "a" at byte 5: count too large for 5 bytes: unexpected EOF`},
 		{"NOT of a malformed field", "NOT b = 1", application(2, "\xa1\x01a\x54\x01"), `amqpjms: application-properties "b" at byte 11: unexpected EOF`},
 		{"right operand, needed", "a = 1 AND b = 1", application(2, "\xa1\x01a\x54\x01"), `amqpjms: application-properties "b" at byte 11: unexpected EOF`},
 
