@@ -21,10 +21,7 @@ func (c *checker) limits() {
 		if err != nil {
 			return // already reported
 		}
-		in := s.Kind.String()
-		if s.Kind >= SectionData && s.Kind <= SectionAMQPValue {
-			in = "body"
-		}
+		in := s.place()
 		if s.Bytes[1] != 0x53 && s.Bytes[1] != 0x80 {
 			// qpid-jms-receive: header-descriptor-symbol-sym32
 			c.undecodable(in, "symbolic section descriptor"+harmsLink)
@@ -32,9 +29,9 @@ func (c *checker) limits() {
 		if s.Kind > SectionHeader {
 			r := wire.NewReader(s.Value)
 			c.scan(&r, in, 0)
-			c.decodable(s, in)
 		}
 	}
+	c.askGoAMQP()
 }
 
 // undecodable adds a reason why go-amqp cannot decode the message.
@@ -43,30 +40,62 @@ func (c *checker) undecodable(in, what string) {
 	c.undecoded = true
 }
 
-// decodable asks go-amqp itself about a section, unless that is already known to be invalid. go-amqp
-// gets only well-formed values of limited depth, because others can exhaust its stack or memory.
-func (c *checker) decodable(s Section, in string) {
-	if c.invalid[in] || s.Kind == SectionProperties || s.Kind == SectionData { // these two are checked in full
-		return
+// place returns the In of a section's problems.
+func (s *Section) place() string {
+	if s.Kind >= SectionData && s.Kind <= SectionAMQPValue {
+		return "body"
 	}
-	r := wire.NewReader(s.Value)
-	start := r
-	r.Walk()
-	switch err := r.Err(); {
-	case err != nil && start.TooDeep(0):
-		c.add(in, whoGoAMQP, "nested more than "+strconv.Itoa(wire.MaxDepth)+" deep, and not checked: such a value can overflow the stack")
-	case err != nil:
-		c.add(in, whoAMQP, err.Err.Error())
-	case !c.undecoded:
-		defer func() {
-			if recover() != nil {
-				c.undecodable(in, "cannot be decoded"+harmsProgram)
+	return s.Kind.String()
+}
+
+// askGoAMQP lets go-amqp decode the sections, to find what scan does not know. go-amqp gets only
+// well-formed values of limited depth, because others can exhaust its stack or memory.
+func (c *checker) askGoAMQP() {
+	var in, what string
+	safe := true
+	for s := range c.m.Sections() {
+		switch {
+		case s.Kind == SectionHeader || s.Kind == SectionProperties || s.Kind == SectionData: // checked in full
+		case c.invalid[s.place()] || !c.wellFormed(&s):
+			safe = false
+		case !c.undecoded:
+			if failure := goAMQPFailure(s.Bytes); failure != "" {
+				in, what = s.place(), failure
 			}
-		}()
-		if err := new(amqp.Message).UnmarshalBinary(s.Bytes); err != nil {
-			c.undecodable(in, "cannot be decoded ("+quote(err.Error())+")"+harmsLink)
 		}
 	}
+	// go-amqp refuses some arrays only if few bytes follow them, so the whole message decides.
+	if what != "" && (!safe || len(c.invalid) > 0 || goAMQPFailure(c.m.msg) != "") {
+		c.undecodable(in, what)
+	}
+}
+
+// wellFormed reports whether everything inside a section can be read, and adds a problem if not.
+func (c *checker) wellFormed(s *Section) bool {
+	r := wire.NewReader(s.Value)
+	start := r
+	switch r.Walk(); {
+	case r.Err() == nil:
+		return true
+	case start.TooDeep(0):
+		c.add(s.place(), whoGoAMQP, "nested more than "+strconv.Itoa(wire.MaxDepth)+" deep, and not checked: such a value can overflow the stack")
+	default:
+		c.add(s.place(), whoAMQP, r.Err().Err.Error())
+	}
+	return false
+}
+
+// goAMQPFailure describes how go-amqp fails to decode sections, or returns "".
+func goAMQPFailure(sections []byte) (what string) {
+	defer func() {
+		if recover() != nil {
+			what = "cannot be decoded" + harmsProgram
+		}
+	}()
+	if err := new(amqp.Message).UnmarshalBinary(sections); err != nil {
+		return "cannot be decoded (" + quote(err.Error()) + ")" + harmsLink
+	}
+	return ""
 }
 
 // scan names the values that go-amqp is known not to decode.

@@ -101,12 +101,14 @@ func goAMQPDecodes(msg []byte) (ok bool) {
 	return new(amqp.Message).UnmarshalBinary(msg) == nil
 }
 
-// Check blames go-amqp only for messages that it cannot decode, and blames go-amqp or AMQP for each of them.
+// Unless a message violates AMQP, Check blames go-amqp exactly when go-amqp cannot decode it.
 func TestCheckAgreesWithGoAMQP(t *testing.T) {
 	messages := [][]byte{
 		encoded(t, `00 53 70 c0 02 01 41 00 53 77 e0 02 03 41`),
 		encoded(t, `00 53 77 e0 05 02 71 000000`),
 		encoded(t, `00 53 77 00 53 70 45`),
+		encoded(t, `00 53 74 c1 0b 02 a1 01 "a" e0 05 03 a0 000000`),
+		encoded(t, `00 53 74 c1 0b 02 a1 01 "a" e0 05 03 a0 000000 00 53 77 40`),
 		encoded(t, `00 53 76 d0 00010005 00010001`+strings.Repeat("40", 65537)),
 		encoded(t, `00 53 77 e0 09 01 c1 06 02 00 53 7a 45 40`),
 	}
