@@ -18,6 +18,7 @@ import (
 // that an [Editor] would refuse, is a [Value]; [ValueOf] reads both. Bytes and Values alias the
 // message. Delivery annotations, the footer, and annotations with a number as key are left out. If
 // the consumer's Peer cannot write the message's delay, that of the Stamp has the form it came in.
+// The strings of an encoded message share one allocation: clone one that you keep for long.
 func (v View) Parts() (s Stamp, m Message, err error) {
 	from := v.from()
 	s.Peer, s.Destination = from.peer, from.destination
@@ -35,7 +36,7 @@ func (v View) Parts() (s Stamp, m Message, err error) {
 	}
 	s.Header.Mode = s.Header.Mode.or(from.nodeDefault)
 	m.Properties, m.Annotations = firstOfEach(m.Properties), firstOfEach(m.Annotations)
-	return // naming the results would copy them
+	return s, m, nil
 }
 
 // pending holds the times of a message, which depend on several sections.
@@ -116,7 +117,7 @@ type ownAnnotations struct {
 	kind               RawValue
 	to, toType         RawValue
 	replyTo, replyType RawValue
-	delays             [len(delayForms)]RawValue
+	delays             [len(delayForms)]RawValue // by form, DelayProperty too
 }
 
 // named returns the place of an annotation, or nil if the mapping does not own it.
@@ -141,6 +142,7 @@ func (a *ownAnnotations) named(name string) *RawValue {
 	return nil
 }
 
+// readAnnotations divides the message annotations between own and m.
 func readAnnotations(raw *RawMessage, own *ownAnnotations, m *Message) error {
 	if raw.MessageAnnotations == nil {
 		return nil
@@ -166,8 +168,9 @@ func readAnnotations(raw *RawMessage, own *ownAnnotations, m *Message) error {
 	return raw.sectionError(&r, SectionMessageAnnotations)
 }
 
+// readFields reads the properties section. text starts with a copy of it.
 func (p *pending) readFields(raw *RawMessage, text string, own *ownAnnotations, s *Stamp, m *Message) (err error) {
-	consumers := s.Destination.Kind
+	fallback := s.Destination.Kind // still the consumer's
 	start := raw.end - len(raw.Properties)
 	r := textReader{copied: text}
 	r.Reset(raw.Properties, raw.first-start)
@@ -183,13 +186,13 @@ func (p *pending) readFields(raw *RawMessage, text string, own *ownAnnotations, 
 			s.UserID, err = jmsxUserID(r.Binary())
 		case FieldTo:
 			if s.Address = r.text(); s.Address != "" {
-				s.Destination = s.Peer.destination(s.Address, annotatedKind(own.to, own.toType), consumers)
+				s.Destination = s.Peer.destination(s.Address, annotatedKind(own.to, own.toType), fallback)
 			}
 		case FieldSubject:
 			m.Type = Some(r.text())
 		case FieldReplyTo:
 			if address := r.text(); address != "" {
-				m.ReplyTo = s.Peer.destination(address, annotatedKind(own.replyTo, own.replyType), consumers)
+				m.ReplyTo = s.Peer.destination(address, annotatedKind(own.replyTo, own.replyType), fallback)
 			}
 		case FieldCorrelationID:
 			m.CorrelationID = r.id()
@@ -229,6 +232,7 @@ func annotatedKind(annotation, legacy RawValue) DestinationKind {
 	return kind
 }
 
+// readProperties reads the application properties. text is a copy of their section.
 func readProperties(raw *RawMessage, text string, own *ownAnnotations, s *Stamp, m *Message) error {
 	if raw.ApplicationProperties == nil {
 		return nil
