@@ -33,7 +33,8 @@ func (r *Reader) tooDeep(code byte, depth int) bool {
 	case depth >= MaxDepth:
 		return true
 	case t == Described:
-		return r.TooDeep(depth+1) || r.TooDeep(depth+1) // the descriptor, then the value
+		descriptor := r.TooDeep(depth + 1)
+		return descriptor || r.TooDeep(depth+1)
 	case code == codeList0:
 		return false
 	}
