@@ -200,7 +200,7 @@ type retryPause struct{ attempts int }
 
 // wait pauses for a growing, partly random time, and reports whether ctx is still alive.
 func (p *retryPause) wait(ctx context.Context) bool {
-	p.attempts++
+	p.attempts = min(p.attempts+1, 7)
 	half := min(defaultBackoff(p.attempts), 5*time.Second) / 2
 	select {
 	case <-time.After(half + rand.N(half)):
@@ -209,11 +209,9 @@ func (p *retryPause) wait(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-// lasted shortens the pauses again if the last attempt held for a while.
+// lasted shortens the pauses again, by a step for each 100 ms that the last attempt held.
 func (p *retryPause) lasted(d time.Duration) {
-	if p.attempts = min(p.attempts, 3); d > time.Second {
-		p.attempts = 0
-	}
+	p.attempts = max(p.attempts-int(min(d, time.Minute)/(100*time.Millisecond)), 0)
 }
 
 // isCondition reports whether err holds an error of the peer with one of the conditions.
