@@ -62,7 +62,7 @@ func (k DestinationKind) Annotation() int8 {
 func (k DestinationKind) valid() bool { return Queue <= k && k <= TemporaryTopic }
 
 // A Destination is the destination of a message or reply. The zero Destination is none.
-// Destinations are comparable. A [Setting] reads one from text such as "topic://news".
+// Destinations are comparable. [Destination.Set] reads one from text such as "topic://news".
 //
 // Brokers have syntax within names, which is sent as it is, so do not build a name from untrusted
 // text. ActiveMQ Classic reads "a,topic://t" as two destinations and "a?x=1" as one with an option.

@@ -41,7 +41,7 @@ func (o Opt[T]) String() string {
 }
 
 // A DeliveryMode is JMSDeliveryMode, with JMS's numbers [jms 3.4.2]. ModeUnset is the mode of a
-// message without an explicit durable. A [Setting] reads one from a word such as "persistent".
+// message without an explicit durable. [DeliveryMode.Set] reads one from a word such as "persistent".
 type DeliveryMode uint8
 
 const (

@@ -8,9 +8,6 @@ import (
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
-// Only types whose content encoding/json cannot see have methods here. A struct that embeds a type
-// inherits its methods, and JSON then loses the struct's other fields; see [Setting].
-
 // MarshalJSON returns the JSON of the value, or {} if it is unset.
 func (o Opt[T]) MarshalJSON() ([]byte, error) {
 	if !o.ok {

@@ -110,7 +110,7 @@ const (
 )
 
 // A Peer describes the differences between brokers. The zero Peer has no prefixes and no delay.
-// Peers are comparable. A [Setting] reads one from a name such as "artemis".
+// Peers are comparable. [Peer.Set] reads one from a name such as "artemis".
 type Peer struct {
 	Product string    // name, for error messages and [Check]
 	Delay   DelayForm // how to request a delay

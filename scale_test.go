@@ -136,7 +136,7 @@ func scaledOperations(tb testing.TB, n int) map[string]func() error {
 			RabbitMQ().Destination(address, Queue, Queue)
 			return err
 		},
-		"Setting": func() error { return json.Unmarshal([]byte(`"queue://`+name+`"`), new(Setting[Destination])) },
+		"Destination.Set": func() error { return json.Unmarshal([]byte(`"queue://`+name+`"`), new(Destination)) },
 	}
 	for part, m := range scaledMessages(n) {
 		for name, operation := range messageOperations(tb, m) {

@@ -2,104 +2,135 @@ package amqpjms
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"encoding/xml"
 	"fmt"
+	"strconv"
 	"strings"
 )
 
-// A Setting reads and writes a value as words, for [flag.TextVar] and configuration files:
-//
-//	DeliveryMode     persistent, non-persistent
-//	DestinationKind  queue, topic, temporary-queue, temporary-topic
-//	Destination      a kind, "://" and a name, such as topic://news
-//	Peer             artemis, activemq, broker-j, rabbitmq, rabbitmq3, service-bus, or their Product
-//
-// Case, hyphens, underscores and spaces matter only in the name of a destination. An empty text is
-// the zero value. Modes and kinds can also be given as their numbers.
-type Setting[T DeliveryMode | DestinationKind | Destination | Peer] struct {
-	Value T
+// These types read words but have no MarshalText, which would change the JSON that they write.
+
+// Set reads "persistent" or "non-persistent" in any case, for flag.Var. "" is ModeUnset. On error, a
+// *[ValueError], m does not change.
+func (m *DeliveryMode) Set(text string) error { return modeWords().set(m, "delivery mode", text) }
+
+// Set reads "queue", "topic", "temporary-queue" or "temporary-topic", like [DeliveryMode.Set].
+func (k *DestinationKind) Set(text string) error {
+	return kindWords().set(k, "kind of destination", text)
 }
 
-// MarshalText returns the words for the value. The error, a *[ValueError], is for a value that has
-// none, such as a modified Peer or a Destination with an Address.
-func (s Setting[T]) MarshalText() ([]byte, error) {
-	var text string
-	switch v := any(s.Value).(type) {
-	case DeliveryMode:
-		text = modeWords().format(v)
-	case DestinationKind:
-		text = kindWords().format(v)
-	case Peer:
-		text = peerWords().format(v)
-	case Destination:
-		if !v.IsZero() {
-			text = kindWords().format(v.Kind) + "://" + v.Name
-		}
-	}
-	var read Setting[T]
-	if read.UnmarshalText([]byte(text)) != nil || read != s {
-		return nil, invalid("setting", quote(fmt.Sprint(s.Value)), "cannot be written as words; use JSON")
-	}
-	return []byte(text), nil
-}
+// Set reads "artemis", "activemq", "broker-j", "rabbitmq", "rabbitmq3", "service-bus" or their
+// Product, like [DeliveryMode.Set] but for flag.Func.
+func (p *Peer) Set(text string) error { return peerWords().set(p, "peer", text) }
 
-// UnmarshalText reads the words for a value. On error, a *[ValueError], it leaves s unchanged.
-func (s *Setting[T]) UnmarshalText(text []byte) (err error) {
-	var value T
-	switch v := any(&value).(type) {
-	case *DeliveryMode:
-		*v, err = modeWords().parse("delivery mode", string(text))
-	case *DestinationKind:
-		*v, err = kindWords().parse("kind of destination", string(text))
-	case *Peer:
-		*v, err = peerWords().parse("peer", string(text))
-	case *Destination:
-		*v, err = parseDestination(string(text))
-	}
-	if err == nil {
-		s.Value = value
-	}
-	return err
-}
-
-// MarshalJSON returns the words for the value or, if it has none, the JSON of T.
-func (s Setting[T]) MarshalJSON() ([]byte, error) {
-	if text, err := s.MarshalText(); err == nil {
-		return json.Marshal(string(text))
-	}
-	return json.Marshal(s.Value)
-}
-
-// UnmarshalJSON reads words, or the JSON of T, so that a field of type T can become a Setting.
-func (s *Setting[T]) UnmarshalJSON(data []byte) error {
-	if !bytes.HasPrefix(data, []byte(`"`)) {
-		value := s.Value
-		err := json.Unmarshal(data, &value)
-		if err == nil {
-			s.Value = value
-		}
-		return err
-	}
-	var text string
-	if err := json.Unmarshal(data, &text); err != nil {
-		return err
-	}
-	return s.UnmarshalText([]byte(text))
-}
-
-func parseDestination(text string) (Destination, error) {
-	if text == "" {
-		return Destination{}, nil
-	}
+// Set reads a kind, "://" and a name, such as "topic://news", like [DeliveryMode.Set].
+func (d *Destination) Set(text string) error {
 	scheme, name, _ := strings.Cut(text, "://")
-	kind, _ := kindWords().parse("", scheme)
-	if !kind.valid() || name == "" {
-		return Destination{}, invalid("destination", quote(text), "want queue://NAME or topic://NAME")
+	var kind DestinationKind
+	if text != "" && (kind.Set(scheme) != nil || !kind.valid() || name == "") {
+		return invalid("destination", quote(text), "want queue://NAME or topic://NAME")
 	}
-	return kind.Named(name), checkText("destination", name)
+	if err := checkText("destination", name); err != nil {
+		return err
+	}
+	*d = kind.Named(name)
+	return nil
 }
 
-// A vocabulary lists the words for each value of T. The first word of a value is the one written.
+// UnmarshalText reads the text of [DeliveryMode.Set], or any number, as in the key of a map.
+func (m *DeliveryMode) UnmarshalText(text []byte) error {
+	return readNumberOrWords(text, m.Set, (*uint8)(m))
+}
+
+// UnmarshalJSON reads a number, or a string for [DeliveryMode.Set].
+func (m *DeliveryMode) UnmarshalJSON(data []byte) error {
+	return readJSON(data, m.UnmarshalText, (*uint8)(m))
+}
+
+// UnmarshalText reads the text of [DestinationKind.Set], or any number, as in the key of a map.
+func (k *DestinationKind) UnmarshalText(text []byte) error {
+	return readNumberOrWords(text, k.Set, (*uint8)(k))
+}
+
+// UnmarshalJSON reads a number, or a string for [DestinationKind.Set].
+func (k *DestinationKind) UnmarshalJSON(data []byte) error {
+	return readJSON(data, k.UnmarshalText, (*uint8)(k))
+}
+
+// UnmarshalText reads the text of [Destination.Set].
+func (d *Destination) UnmarshalText(text []byte) error { return d.Set(string(text)) }
+
+// UnmarshalJSON reads an object without unknown fields, or a string for [Destination.Set].
+func (d *Destination) UnmarshalJSON(data []byte) error {
+	return readJSON(data, d.UnmarshalText, (*plainDestination)(d))
+}
+
+// UnmarshalXML reads the fields, which encoding/xml would skip in favor of UnmarshalText.
+func (d *Destination) UnmarshalXML(from *xml.Decoder, start xml.StartElement) error {
+	return from.DecodeElement(&struct {
+		*plainDestination
+		Unknown unknownElement `xml:",any"`
+	}{plainDestination: (*plainDestination)(d)}, &start)
+}
+
+// UnmarshalText reads the text of [Peer.Set].
+func (p *Peer) UnmarshalText(text []byte) error { return p.Set(string(text)) }
+
+// UnmarshalJSON reads an object without unknown fields, or a string for [Peer.Set].
+func (p *Peer) UnmarshalJSON(data []byte) error {
+	return readJSON(data, p.UnmarshalText, (*plainPeer)(p))
+}
+
+// UnmarshalXML reads the fields, which encoding/xml would skip in favor of UnmarshalText.
+func (p *Peer) UnmarshalXML(from *xml.Decoder, start xml.StartElement) error {
+	return from.DecodeElement(&struct {
+		*plainPeer
+		Unknown unknownElement `xml:",any"`
+	}{plainPeer: (*plainPeer)(p)}, &start)
+}
+
+// These types have the fields without the methods.
+type (
+	plainDestination Destination
+	plainPeer        Peer
+)
+
+// An unknownElement refuses XML, for the reason that readJSON gives.
+type unknownElement struct{}
+
+func (unknownElement) UnmarshalXML(_ *xml.Decoder, start xml.StartElement) error {
+	return invalid("XML element", quote(start.Name.Local), "unknown in a destination or peer (for an embedded one, see docs/upgrading.md)")
+}
+
+// readNumberOrWords reads a number into plain, and passes other text to words.
+func readNumberOrWords(text []byte, words func(string) error, plain *uint8) error {
+	n, err := strconv.ParseUint(string(text), 10, 8)
+	if err != nil {
+		return words(string(text))
+	}
+	*plain = uint8(n)
+	return nil
+}
+
+// readJSON passes a string to words, and reads other JSON into plain. Unknown fields are an error, as
+// they may be those of a struct that embeds the type, and would be lost.
+func readJSON[T uint8 | plainDestination | plainPeer](data []byte, words func([]byte) error, plain *T) error {
+	var text string
+	if bytes.HasPrefix(data, []byte(`"`)) && json.Unmarshal(data, &text) == nil {
+		return words([]byte(text))
+	}
+	read, decoder := *plain, json.NewDecoder(bytes.NewReader(data))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(&read); err != nil {
+		return &ValueError{What: "JSON", Value: "of a mode, destination or peer", Err: fmt.Errorf("%w (for an embedded one, see docs/upgrading.md)", err)}
+	}
+	*plain = read
+	return nil
+}
+
+// A vocabulary lists the words for each value of T. The first word of a value is the one that errors show.
 type vocabulary[T comparable] []struct {
 	value T
 	words []string
@@ -107,19 +138,19 @@ type vocabulary[T comparable] []struct {
 
 func modeWords() vocabulary[DeliveryMode] {
 	return vocabulary[DeliveryMode]{
-		{ModeUnset, []string{"", "unset", "0"}},
-		{NonPersistent, []string{"non-persistent", "1"}},
-		{Persistent, []string{"persistent", "2"}},
+		{ModeUnset, []string{"", "unset"}},
+		{NonPersistent, []string{"non-persistent"}},
+		{Persistent, []string{"persistent"}},
 	}
 }
 
 func kindWords() vocabulary[DestinationKind] {
 	return vocabulary[DestinationKind]{
-		{UnknownKind, []string{"", "unknown", "0"}},
-		{Queue, []string{"queue", "1"}},
-		{Topic, []string{"topic", "2"}},
-		{TemporaryQueue, []string{"temporary-queue", "3"}},
-		{TemporaryTopic, []string{"temporary-topic", "4"}},
+		{UnknownKind, []string{"", "unknown"}},
+		{Queue, []string{"queue"}},
+		{Topic, []string{"topic"}},
+		{TemporaryQueue, []string{"temporary-queue"}},
+		{TemporaryTopic, []string{"temporary-topic"}},
 	}
 }
 
@@ -135,33 +166,22 @@ func peerWords() vocabulary[Peer] {
 	}
 }
 
-// format returns the word for a value, or "".
-func (v vocabulary[T]) format(value T) string {
-	for _, row := range v {
-		if row.value == value {
-			return row.words[0]
-		}
-	}
-	return ""
-}
-
-// parse returns the value for a word, or an error that lists the choices.
-func (v vocabulary[T]) parse(what, text string) (zero T, _ error) {
+// set sets the value for a word, or returns an error that lists the choices.
+func (v vocabulary[T]) set(to *T, what, text string) error {
+	var zero T
 	plain := strings.NewReplacer("-", "", "_", "", " ", "").Replace
-	given := strings.TrimSpace(text)
-	if !strings.HasPrefix(given, "-") { // -1 is not 1
-		given = plain(given)
-	}
+	given := cmp.Or(plain(strings.TrimSpace(text)), text)
 	var choices []string
 	for _, row := range v {
 		for _, word := range row.words {
 			if strings.EqualFold(given, plain(word)) {
-				return row.value, nil
+				*to = row.value
+				return nil
 			}
 		}
 		if row.value != zero {
 			choices = append(choices, row.words[0])
 		}
 	}
-	return zero, invalid(what, quote(text), "want one of "+strings.Join(choices, ", "))
+	return invalid(what, quote(text), "want one of "+strings.Join(choices, ", "))
 }

@@ -13,37 +13,33 @@ type settable interface {
 	DeliveryMode | DestinationKind | Destination | Peer
 }
 
-// testSetting checks the spellings of values, of which the first is written, and that other texts
-// are refused. A value without spellings must survive JSON all the same.
-func testSetting[T settable](t *testing.T, preset T, spellings map[T][]string, refused ...string) {
+// testSetting checks the spellings of values, and that other texts are refused. Every value must
+// survive JSON.
+func testSetting[T settable, P interface {
+	*T
+	UnmarshalText([]byte) error
+	Set(string) error
+}](t *testing.T, preset T, spellings map[T][]string, refused ...string) {
 	t.Helper()
-	for value, texts := range spellings {
-		want := Setting[T]{value}
+	for want, texts := range spellings {
 		for _, text := range texts {
-			fromText, fromJSON := Setting[T]{preset}, Setting[T]{preset}
-			require.NoError(t, fromText.UnmarshalText([]byte(text)))
+			fromText, fromJSON := preset, preset
+			require.NoError(t, P(&fromText).UnmarshalText([]byte(text)))
 			require.NoError(t, json.Unmarshal([]byte(strconv.Quote(text)), &fromJSON))
 			assert.Equal(t, want, fromText, text)
 			assert.Equal(t, want, fromJSON, text)
 		}
-		if text, err := want.MarshalText(); texts == nil {
-			assert.ErrorContains(t, err, "cannot be written as words", "%v", value)
-		} else if assert.NoError(t, err) {
-			assert.Equal(t, texts[0], string(text))
-		}
-		for _, written := range []string{jsonOf(t, want), jsonOf(t, value)} {
-			var got Setting[T]
-			require.NoError(t, json.Unmarshal([]byte(written), &got))
-			assert.Equal(t, want, got, written)
-		}
+		var got T
+		require.NoError(t, json.Unmarshal([]byte(jsonOf(t, want)), &got))
+		assert.Equal(t, want, got)
 	}
-	s := Setting[T]{preset}
+	got := preset
 	for _, text := range refused {
-		assert.ErrorAs(t, s.UnmarshalText([]byte(text)), new(*ValueError), text)
+		assert.ErrorAs(t, P(&got).Set(text), new(*ValueError), text)
 	}
-	assert.Error(t, json.Unmarshal([]byte(`{"Name":"x","Product":"x","Kind":[],"Delay":[]}`), &s))
-	assert.NoError(t, json.Unmarshal([]byte(`null`), &s))
-	assert.Equal(t, preset, s.Value, "errors and null change nothing")
+	assert.Error(t, json.Unmarshal([]byte(`{"Name":"x","Product":"x","Kind":[],"Delay":[]}`), &got))
+	assert.NoError(t, json.Unmarshal([]byte(`null`), &got))
+	assert.Equal(t, preset, got, "errors and null change nothing")
 }
 
 func TestSetting(t *testing.T) {

@@ -28,17 +28,17 @@ type storedSettings struct {
 		ByKind   map[amqpjms.DestinationKind]amqpjms.DeliveryMode `xml:"-"`
 		Quoted   amqpjms.DeliveryMode                             `json:",string" xml:",attr"`
 
-		// Methods of embedded types would take over these structs.
+		// These embedded the package's types, and have had the edit of docs/upgrading.md.
 		Route struct {
-			amqpjms.Destination
+			Destination
 			Weight int
 		}
 		Broker struct {
-			amqpjms.Peer
+			Peer
 			URL string
 		}
 		Count struct {
-			amqpjms.DeliveryMode
+			DeliveryMode
 			N int
 		}
 	}
@@ -47,6 +47,12 @@ type storedSettings struct {
 		Retries int
 	}
 }
+
+type (
+	Destination  amqpjms.Destination
+	Peer         amqpjms.Peer
+	DeliveryMode amqpjms.DeliveryMode
+)
 
 func newStored(t *testing.T) (s storedSettings) {
 	to := amqpjms.Destination{Kind: amqpjms.Topic, Name: "news", Address: "<news>"}
@@ -62,9 +68,9 @@ func newStored(t *testing.T) (s storedSettings) {
 	p.ByMode = map[amqpjms.DeliveryMode]amqpjms.DestinationKind{amqpjms.Persistent: amqpjms.Queue, 200: 201}
 	p.ByKind = map[amqpjms.DestinationKind]amqpjms.DeliveryMode{amqpjms.TemporaryTopic: amqpjms.NonPersistent, 201: 200}
 	p.Quoted = amqpjms.Persistent
-	p.Route.Destination, p.Route.Weight = to, 3
-	p.Broker.Peer, p.Broker.URL = peer, "amqp://broker"
-	p.Count.DeliveryMode, p.Count.N = amqpjms.Persistent, 4
+	p.Route.Destination, p.Route.Weight = Destination(to), 3
+	p.Broker.Peer, p.Broker.URL = Peer(peer), "amqp://broker"
+	p.Count.DeliveryMode, p.Count.N = DeliveryMode(amqpjms.Persistent), 4
 	return s
 }
 
@@ -89,4 +95,13 @@ func TestStoredByEarlierRelease(t *testing.T) {
 	want.Plain.Modes, want.Plain.ByMode, want.Plain.ByKind = nil, nil, nil
 	require.NoError(t, xml.Unmarshal(file("xml"), &fromXML))
 	assert.Equal(t, want, fromXML)
+}
+
+func TestEmbeddingLosesNoFieldSilently(t *testing.T) {
+	var route struct {
+		amqpjms.Destination
+		Weight int
+	}
+	assert.ErrorContains(t, json.Unmarshal([]byte(`{"Name":"a","Weight":3}`), &route), `unknown field "Weight"`)
+	assert.ErrorContains(t, xml.Unmarshal([]byte(`<r><Name>a</Name><Weight>3</Weight></r>`), &route), `"Weight": unknown`)
 }
