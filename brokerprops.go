@@ -206,17 +206,17 @@ func (m *RawMessage) mentions(name string) bool {
 
 // history returns the history of a message that is sent with a stamp.
 func (m *Message) history(s *Stamp) history {
-	index := func(name string) int {
-		return slices.IndexFunc(m.Properties, func(p Entry) bool { return p.Name == name && !p.absent() })
+	mayBeStale := false
+	for i := 0; i < len(m.Properties) && !mayBeStale; i++ {
+		name := m.Properties[i].Name
+		mayBeStale = len(name) >= shortestStale && slices.ContainsFunc(staleInAnySend(), func(p brokerProperty) bool { return p.name == name })
 	}
-	if !slices.ContainsFunc(m.Properties, func(p Entry) bool {
-		return len(p.Name) >= shortestStale && (^history(0)).outdatesName(staleInAnySend(), p.Name)
-	}) {
+	if !mayBeStale {
 		return 0
 	}
 	return traces{
 		property: func(name string) Value {
-			if i := index(name); i >= 0 {
+			if i := slices.IndexFunc(m.Properties, func(p Entry) bool { return p.Name == name && !p.absent() }); i >= 0 {
 				return ValueOf(name, m.Properties[i].Value)
 			}
 			return Value{}

@@ -84,7 +84,10 @@ func (m *Message) setFields(f *fieldSettings) {
 // names; on error it returns dst unchanged. It allocates to grow dst, and for maps, prefixes of
 // reply-to, properties that set fields, escaped names, and more than 32 names in a section.
 func (e Editor) Append(dst []byte, s Stamp, m *Message) ([]byte, error) {
-	hasFields := slices.ContainsFunc(m.Properties, setsField)
+	hasFields := false
+	for i := range m.Properties {
+		hasFields = hasFields || m.Properties[i].setsField()
+	}
 	if hasFields {
 		fields, err := m.withFields()
 		if err != nil {
@@ -108,9 +111,15 @@ func (e Editor) Append(dst []byte, s Stamp, m *Message) ([]byte, error) {
 	if err != nil {
 		return dst, err
 	}
-	body := m.Body.Outgoing(Peer{NoNullBody: e.Peer.NoNullBody || s.Peer.NoNullBody})
 	text, asData := "", e.Peer.TextAsData || s.Peer.TextAsData
-	if asData { // not by Outgoing, which has to copy the text
+	if asData {
+		s.Peer.TextAsData = false // Outgoing would have to copy the text
+	}
+	if e.Peer.NoNullBody {
+		s.Peer.NoNullBody = true
+	}
+	body := m.Body.Outgoing(s.Peer)
+	if asData {
 		text, asData = body.labelAsData()
 	}
 	h := s.Header
@@ -138,7 +147,7 @@ func (e Editor) Append(dst []byte, s Stamp, m *Message) ([]byte, error) {
 }
 
 // setsField reports whether a property sets a field.
-func setsField(p Entry) bool { return propertyField(p.Name) != nil && !p.received() }
+func (e *Entry) setsField() bool { return propertyField(e.Name) != nil && !e.received() }
 
 // received reports whether the value is one of a message, which goes on as it came.
 func (e *Entry) received() bool {
@@ -157,7 +166,7 @@ func (m *Message) withFields() (fieldSettings, error) {
 	fields := m.fields()
 	var seen nameSet
 	for _, p := range m.Properties {
-		if !setsField(p) {
+		if !p.setsField() {
 			continue
 		}
 		f := propertyField(p.Name)
@@ -210,13 +219,18 @@ func (m *Message) appendAnnotations(b []byte, s *Stamp, kind any, past history) 
 	if len(m.Annotations) > 0 {
 		var seen nameSet
 		for _, a := range m.Annotations {
-			if removes(a.Value) || past.outdatesName(brokerAnnotations[:], a.Name) {
+			if removes(a.Value) {
 				continue
 			}
+			entry := len(b)
 			if b, err = appendAnnotation(b, a, &seen); err != nil {
 				return b, err
 			}
-			n += 2
+			if past.outdatesName(brokerAnnotations[:], a.Name) {
+				b = b[:entry] // only check it, as Apply does
+			} else {
+				n += 2
+			}
 		}
 	}
 	if n == 0 {
@@ -328,7 +342,7 @@ func (e *Editor) appendProperties(b []byte, s *Stamp, properties []Entry, hasFie
 	for i := range properties {
 		p := &properties[i]
 		received := p.received()
-		if hasFields && setsField(*p) || received && p.absent() {
+		if hasFields && p.setsField() || received && p.absent() {
 			continue
 		}
 		producers := p.Name == propertyScheduledDelay && s.Peer.Delay == DelayProperty

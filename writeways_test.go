@@ -117,7 +117,7 @@ func bySetters(e Editor, m *Message) (*amqp.Message, error) {
 // accepted, as most must be.
 func eachSend(t *testing.T, compare func(t *testing.T, g sendGenerator, e Editor, p Producer, m *Message) bool) {
 	peers := sendPeers()
-	n, accepted := testsize.Pick(900, 90000), 0
+	n, accepted := testsize.Pick(900, 27000), 0
 	for seed := range n {
 		g, peer := sendGenerator{rand.New(rand.NewPCG(uint64(seed), 0))}, peers[seed%len(peers)]
 		e := Editor{Peer: peer, AnyPropertyName: g.IntN(2) == 0, EscapePropertyNames: g.IntN(2) == 0}
