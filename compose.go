@@ -2,7 +2,6 @@ package amqpjms
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 
 	"github.com/amqpjms/amqpjms/internal/wire"
@@ -251,16 +250,17 @@ func appendAnnotation(b []byte, a Entry, seen *nameSet) ([]byte, error) {
 	if !seen.add(a.Name) {
 		return b, setTwice(what, a.Name)
 	}
-	return a.appendValue(wire.AppendSymbol(b, a.Name), what)
+	b, err := appendAny(wire.AppendSymbol(b, a.Name), "", a.Value, 0)
+	if err != nil {
+		return b, a.valueError(what)
+	}
+	return b, nil
 }
 
-// appendValue appends the value. It formats the name only for an error.
-func (e *Entry) appendValue(b []byte, what string) ([]byte, error) {
-	b, err := appendAny(b, "", e.Value, 0)
-	if err != nil {
-		_, err = appendAny(nil, what+" "+quote(e.Name), e.Value, 0)
-	}
-	return b, err
+// valueError returns the error for a value that cannot be written, with the name of the entry.
+func (e *Entry) valueError(what string) error {
+	_, err := appendAny(nil, what+" "+quote(e.Name), e.Value, 0)
+	return err
 }
 
 // appendFields appends the properties section.
@@ -341,8 +341,7 @@ func (e *Editor) appendProperties(b []byte, s *Stamp, properties []Entry, hasFie
 	var seen nameSet
 	for i := range properties {
 		p := &properties[i]
-		received := p.received()
-		if hasFields && p.setsField() || received && p.absent() {
+		if hasFields && p.setsField() || p.absent() {
 			continue
 		}
 		producers := p.Name == propertyScheduledDelay && s.Peer.Delay == DelayProperty
@@ -352,9 +351,12 @@ func (e *Editor) appendProperties(b []byte, s *Stamp, properties []Entry, hasFie
 			}
 		}
 		key, err := p.Name, error(nil)
-		if received {
+		switch p.Value.(type) {
+		case Value, RawValue:
 			err = checkText("property", key)
-		} else {
+		case string, bool, int32, int64: // the usual ones, which appendAny checks
+			key, err = e.checkedKey(key, nil)
+		default:
 			key, err = e.checkedKey(key, p.Value)
 		}
 		if err != nil {
@@ -364,8 +366,8 @@ func (e *Editor) appendProperties(b []byte, s *Stamp, properties []Entry, hasFie
 			return b, setTwice("property", p.Name)
 		}
 		entry := len(b)
-		if b, err = p.appendValue(wire.AppendString(b, key), "property"); err != nil {
-			return b, err
+		if b, err = appendAny(wire.AppendString(b, key), "", p.Value, 0); err != nil {
+			return b, p.valueError("property")
 		}
 		if producers || past != 0 && past.outdatesName(brokerProperties[:], key) {
 			b = b[:entry] // only check it: the producer overrides or removes it
@@ -373,7 +375,8 @@ func (e *Editor) appendProperties(b []byte, s *Stamp, properties []Entry, hasFie
 			n += 2
 		}
 	}
-	if _, delay := s.delayEntries(); delay.name != "" {
+	if s.Peer.Delay == DelayProperty && s.DeliveryDelay > 0 {
+		_, delay := s.delayEntries()
 		b = delay.appendValue(wire.AppendString(b, delay.name))
 		n += 2
 	}
@@ -394,9 +397,12 @@ type nameSet struct {
 
 // add adds a name and reports whether it is new.
 func (s *nameSet) add(name string) bool {
+	for _, had := range s.few[:s.n] {
+		if had == name {
+			return false
+		}
+	}
 	switch {
-	case slices.Contains(s.few[:s.n], name):
-		return false
 	case s.n < len(s.few):
 		s.few[s.n] = name
 		s.n++

@@ -392,7 +392,7 @@ func (e *Editor) checkedKey(name string, value any) (string, error) {
 			return "", err
 		}
 	}
-	if checkProperty("", value) != nil { // format the name only for an error
+	if value != nil && checkProperty("", value) != nil { // format the name only for an error
 		return "", checkProperty("property "+quote(name), value)
 	}
 	return key, nil
