@@ -12,6 +12,7 @@
 #
 # bench-peers       is like bench, with Qpid JMS, proton-j, Broker-J, Artemis and ActiveMQ Classic
 # bench-peers-once  runs each JVM benchmark once, without measuring
+# bench-client      compares the Client with plain go-amqp and Qpid JMS, on Artemis
 #
 # interop           runs live tests with ActiveMQ Classic, Broker-J, Artemis, RabbitMQ 4.2 and a JMS application
 # interop-rabbitmq  runs them with RabbitMQ 4.0 and 4.3
@@ -31,7 +32,7 @@ COUNTS ?= 6
 # -race needs a supported platform, cgo and a C compiler.
 race = $(shell $(GO) list -race unsafe >/dev/null 2>&1 && set -- $$($(GO) env CC) && command -v "$$1" >/dev/null && echo -race)
 
-.PHONY: demo test race test-long staticcheck compatible format vet build unit fuzz lint bench bench-peers bench-peers-once jvm broker ask interop-java interop interop-rabbitmq interop-ledger interop-workers
+.PHONY: demo test race test-long staticcheck compatible format vet build unit fuzz lint bench bench-peers bench-peers-once bench-client jvm broker ask interop-java interop interop-rabbitmq interop-ledger interop-workers
 
 demo:
 	@$(GO) run ./internal/cmd/jmswire demo
@@ -99,6 +100,9 @@ bench-peers: jvm
 
 bench-peers-once: jvm
 	@$(inputs) && $(peers) once
+
+bench-client:
+	$(GO) test -tags interop -run '^$$' -bench '^BenchmarkClient$$' -benchtime 1x ./internal/interop
 
 jvm:
 	@for tool in java javac mvn; do \
