@@ -273,3 +273,16 @@ func ExampleWorkers() {
 		log.Print(err)
 	}
 }
+
+// A requester selects its reply by a correlation id, which survives brokers that change the message id.
+func ExamplePeer_ReplySelector() {
+	peer, request := amqpjms.Artemis(), new(amqp.Message)
+	editor := amqpjms.Editor{Peer: peer}
+	id := amqpjms.NewID()
+	editor.SetCorrelationID(request, id)
+	selector, err := peer.ReplySelector(id)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(selector) // for Consumer.Selector
+}
