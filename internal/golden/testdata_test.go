@@ -72,7 +72,7 @@ func TestCounts(t *testing.T) {
 		"hand/sections.txt":                  {"constructed": 53},
 		"selectors/fields.txt":               {"proton-j 0.34.1": 224},
 		"selectors/generated.txt":            {"proton-j 0.34.1": 3357},
-		"selectors/syntax.txt":               {"proton-j 0.34.1": 315},
+		"selectors/syntax.txt":               {"proton-j 0.34.1": 316},
 		"selectors/values.txt":               {"proton-j 0.34.1": 446},
 		"service-bus/receive-amqpjms.txt":    {"amqpjms, go-amqp 1.7.0": 34},
 		"service-bus/receive-go-amqp.txt":    {"go-amqp 1.7.0": 2},
