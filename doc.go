@@ -19,7 +19,7 @@
 // reconnects by itself; see docs/services.md. The rest of the package works without it.
 //
 // The manual is in the directory docs. docs/messages.md says where each JMS field is in an AMQP
-// message, and testdata/deviations.md where this package differs from Qpid JMS and the brokers.
+// message, and docs/deviations.md where this package differs from Qpid JMS and the brokers.
 //
 // Comments cite the clause that a line follows: [amqp 3.2.1] is a section of AMQP 1.0,
 // [jms 3.4.13] of Jakarta Messaging 3.1, [jms-mapping 3.2] of the OASIS draft "AMQP JMS Mapping";

@@ -28,7 +28,7 @@ import (
 
 // A fixtureSet is one directory of testdata.
 type fixtureSet struct {
-	name string // as in testdata/deviations.md
+	name string // as in docs/deviations.md
 	dir  string
 	keys []golden.Key
 	view func(t *testing.T, c golden.Case) view
@@ -614,9 +614,9 @@ func groupDeviations(t *testing.T) map[string][]string {
 	return names
 }
 
-// testdata/deviations.md lists exactly the deviations of the fixtures.
+// docs/deviations.md lists exactly the deviations of the fixtures.
 func TestDeviations(t *testing.T) {
-	const file = "testdata/deviations.md"
+	const file = "docs/deviations.md"
 	data, err := os.ReadFile(file)
 	require.NoError(t, err)
 	want := deviationCases(t)
