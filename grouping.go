@@ -29,6 +29,27 @@ import (
 //
 // A Groups and its consumers are not safe for concurrent use. Functions passed to them must not
 // call them or panic.
+//
+// # Rules
+//
+// The rules follow from QPID-3720 and QPID-3346.
+//
+//   - assigned: the first consumer that gets a message of a group owns the group until it closes.
+//   - shared: a consumer owns a group only while it holds a message of it.
+//   - no group: messages without a group go to any consumer if groups are assigned. If they are
+//     shared, these messages are in the default group, or ungrouped if configured.
+//   - order: a consumer gets the first message that it may have. A returned message goes to its
+//     old place.
+//   - refusal: a consumer that rejects a message, by its selector or as undeliverable here, gets
+//     no later message of the group while that one waits. An owner that holds no message of a
+//     group and rejects its first waiting one loses the group.
+//   - removal: a held message that expires, or is evicted, purged or replaced, does not free its
+//     group.
+//   - pending: a message accepted in an open transaction stays held until the transaction ends,
+//     and so its group is not free, even if the consumer closes.
+//   - detached: a link that is detached but can resume is not closed.
+//   - given up: an owner gets no more of a group taken from it. When it holds no message of the
+//     group, the group is free, or goes to the consumer that Assign named.
 type Groups[M any] struct {
 	shared       bool
 	defaultGroup GroupKey         // zero if messages without a group are ungrouped
@@ -54,28 +75,9 @@ type Groups[M any] struct {
 	log       feed.Log[candidate] // free messages; empty without readers
 }
 
-// # Rules
-//
-// The rules follow from QPID-3720 and QPID-3346. Comments cite them by name:
-//
-//   - assigned: the first consumer that gets a message of a group owns the group until it closes.
-//   - shared: a consumer owns a group only while it holds a message of it.
-//   - no group: messages without a group go to any consumer if groups are assigned. If they are
-//     shared, these messages are in the default group, or ungrouped if configured.
-//   - order: a consumer gets the first message that it may have. A returned message goes to its
-//     old place.
-//   - refusal: a consumer that rejects a message, by its selector or as undeliverable here, gets
-//     no later message of the group while that one waits. An owner that holds no message of a
-//     group and rejects its first waiting one loses the group.
-//   - removal: a held message that expires, or is evicted, purged or replaced, does not free its
-//     group.
-//   - pending: a message accepted in an open transaction stays held until the transaction ends,
-//     and so its group is not free, even if the consumer closes.
-//   - detached: a link that is detached but can resume is not closed.
-//   - given up: an owner gets no more of a group taken from it. When it holds no message of the
-//     group, the group is free, or goes to the consumer that Assign named.
-//
 // # How it works
+//
+// Comments cite the rules of Groups by name, as in [groups: removal].
 //
 // Messages, groups and consumers have numbers from 1, from their pools; 0 means none. In the code,
 // i is the number of a message and n that of a group.
