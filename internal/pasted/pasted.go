@@ -1,0 +1,112 @@
+// Package pasted reads AMQP bytes in the forms in which programs print them and people save them.
+// docs/jmswire.md lists the forms.
+//
+// The same text can be valid in several forms: 53 is a decimal and a hex number, and the offsets of a
+// dump are hex digits. The right form is the one in which the bytes start like AMQP.
+package pasted
+
+import (
+	"errors"
+	"strings"
+)
+
+// A Form is a way of writing bytes. The zero Form means that it is detected.
+type Form string
+
+// The forms.
+const (
+	Binary  Form = "binary"
+	Hex     Form = "hex"
+	Dump    Form = "dump"
+	List    Form = "list"
+	Base64  Form = "base64"
+	Escaped Form = "escaped"
+	Trace   Form = "trace"
+)
+
+// Forms returns all forms.
+func Forms() []Form { return []Form{Binary, Hex, Dump, List, Base64, Escaped, Trace} }
+
+// A Piece is a run of bytes from a file, or the reason why it cannot be read.
+type Piece struct {
+	Line  int // where it starts, or 0 if it is the whole file
+	Bytes []byte
+	Err   error
+}
+
+// Read returns the pieces of a file, at least one. In forms that do not say where a piece ends, whole
+// has all lines as one piece, and lines has the alternative: a piece for each line.
+func Read(data []byte, form Form) (whole, lines []Piece) {
+	if len(data) > 0 && (form == Binary || form == "" && isBinary(data)) {
+		return []Piece{{Bytes: data}}, nil
+	}
+	text, err := Text(data)
+	if err != nil {
+		return []Piece{{Err: err}}, nil
+	}
+	all := contentLines(text)
+	if len(all) == 0 {
+		return []Piece{{Err: errors.New("empty input")}}, nil
+	}
+	b, err := decode(all, form)
+	undecided := form == "" && (err != nil || !startsAMQP(b))
+	switch {
+	case form == Trace || undecided && isTrace(all):
+		return readTrace(all), nil
+	case form == Dump || undecided && isDump(all):
+		return readDumps(all), nil
+	}
+	for _, l := range all {
+		b, err := decode([]line{{text: l.text}}, form)
+		lines = append(lines, Piece{l.number, b, err})
+	}
+	return []Piece{{Bytes: b, Err: err}}, lines
+}
+
+func isBinary(data []byte) bool {
+	return startsAMQP(data) || data[0] == 0 && utf16Order(data) == nil
+}
+
+// decode reads lines in a form without offsets. Each decoder returns the bytes before its error, so
+// that the error can be that of the form that fits best. Text that fits no form counts as hex.
+func decode(lines []line, form Form) (best []byte, bestErr error) {
+	first := true
+	for _, d := range []struct {
+		form   Form
+		decode func([]line) ([]byte, error)
+	}{{Hex, decodeHex}, {Base64, decodeBase64}, {Escaped, decodeEscaped}, {List, decodeList}} {
+		if form != "" && form != d.form {
+			continue
+		}
+		b, err := d.decode(lines)
+		fits := startsAMQP(b)
+		if fits && err == nil {
+			return b, nil
+		}
+		if first || fits && (!startsAMQP(best) || len(b) > len(best)) {
+			best, bestErr, first = b, err, false
+		}
+	}
+	if bestErr != nil {
+		return nil, bestErr
+	}
+	if len(best) == 0 {
+		return nil, errors.New("empty input")
+	}
+	return best, nil
+}
+
+// contentLines returns the lines that are not blank, comments, shell prompts or Markdown fences.
+func contentLines(text string) (lines []line) {
+next:
+	for i, l := range strings.Split(text, "\n") {
+		trimmed := strings.TrimFunc(l, isSpace)
+		for _, mark := range []string{";", "#", "// ", "$ ", "```"} { // base64 can start with //
+			if trimmed == "" || strings.HasPrefix(trimmed, mark) {
+				continue next
+			}
+		}
+		lines = append(lines, line{i + 1, l})
+	}
+	return lines
+}

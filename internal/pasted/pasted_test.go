@@ -1,0 +1,119 @@
+package pasted
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"unicode/utf16"
+
+	"github.com/stretchr/testify/require"
+)
+
+func asUTF16(text string, order binary.ByteOrder) string {
+	b, _ := binary.Append(nil, order, utf16.Encode([]rune(text)))
+	return string(b)
+}
+
+func TestOutputOfTools(t *testing.T) {
+	// It has quotes, repeated rows, text that looks like hex, and an odd length.
+	want := "\x00Su\xa0\x52\"'\\;| \n\xffé*" + strings.Repeat("\x00", 48) + "00 53 cafe babe 41 42 a"
+	data, err := os.ReadFile("testdata/tools.txt")
+	require.NoError(t, err)
+	records := strings.Split(string(data), "\n== ")[1:]
+	require.NotEmpty(t, records)
+	for _, record := range records {
+		tool, text, _ := strings.Cut(record, "\n")
+		got, _ := Read([]byte(text), "")
+		require.Equal(t, []Piece{{Bytes: []byte(want)}}, got, tool)
+	}
+}
+
+// messages returns the messages of a file in hex, and its first error.
+func messages(text string, form Form) (all []string, err error) {
+	whole, _ := Read([]byte(text), form)
+	for _, framed := range whole {
+		for _, p := range framed.Messages() {
+			all, err = append(all, fmt.Sprintf("%x", p.Bytes)), cmp.Or(err, p.Err)
+		}
+	}
+	return all, err
+}
+
+const (
+	firstHalf  = "00000016 02000000 005314c00706434040404041 0053 "
+	secondHalf = "00000011 02000000 005314c0020143 7740 "
+	otherLink  = "00000014 02000000 005314c003015201 00537741 "
+	heartbeat  = "00000008 02000000 "
+	traced     = "[0x1]: AMQP:FRAME:0 -> @transfer(20) [handle=0x0, delivery-tag=b\"]\""
+)
+
+func TestMessages(t *testing.T) {
+	for _, c := range []struct{ name, in, want string }{
+		{"hex that could be offsets", "0053 7045\n0053 7740", "0053704500537740"},
+		{"dump from an offset", "0042  00 53 77\n0045  40", "00537740"},
+		{"two dumps", "0000  00 53 77 40\n\n0000  00 53 77 41", "00537740 00537741"},
+		{"collapsed spaces", "0000 00 53 77 a1 02 ·Sw··\n0005 34 31 41", "005377a1023431"},
+		{"hex and decimal", "b := [5]byte{\n0x00, 0x53, 0x77, // value\n0x50, 65,\n}", "0053775041"},
+		{"hex with commas", "00,53,77,50,65", "0053775065"},
+		{"short hex", "0x00 0x53 0x77 0x60 0x1 0x2", "005377600102"},
+		{"spaces in and after a string", `\x00Sw\xa1\x01   `, "005377a10120"},
+		{"spaces after a trace", traced + `] (6) \x00Sw\xa1\x01   `, "005377a10120"},
+		{"BOM, CR, fence and prompt", "\ufeff```\r$ xxd\r0000: 0053 7740  .Sw@\r```", "00537740"},
+		{"UTF-16LE", asUTF16("\ufeffAFN3\r\nQA==\r\n", binary.LittleEndian), "00537740"},
+		{"UTF-16BE without a mark", asUTF16("00537740", binary.BigEndian), "00537740"},
+		{"call", "bytes.fromhex('00537740')", "00537740"},
+		{"interleaved frames", "414d515000010000" + firstHalf + heartbeat + otherLink + secondHalf, "00537740 00537741"},
+		{"trace", "[0x1]:0 <- @flow(19) [handle=0]\n" + traced + ", more=true] (2) \\x00S\n" + traced + "] (2) w@", "00537740"},
+		{"old trace", traced + `] (8) "\x00Sw\xa1\x03"\n"`, "005377a103225c6e"},
+	} {
+		got, err := messages(c.in, "")
+		require.NoError(t, err, c.name)
+		require.Equal(t, strings.Fields(c.want), got, c.name)
+	}
+}
+
+func TestErrors(t *testing.T) {
+	for in, want := range map[string]string{
+		"\ufeff; nothing\n":                  "empty input",
+		`""`:                                 "empty input",
+		"\xff\xfe0":                          "odd number of bytes",
+		"0000 00 53 77 50\n0008 01":          "line 2: the offset does not follow",
+		"0000 00 53 77 50 .SwP\n0004 41 B":   "line 2: the text column",
+		"0000 00 53 77 50\n*":                "line 2: * does not say",
+		"00 53 77 50\n*\n01":                 "line 2: * does not say",
+		"0000 00 53 77 50\n*\nffffffff":      "16 MiB",
+		"0000000 5300 5077 0001":             "may be padding",
+		"0000  45 00 00 54":                  "TCP payload",
+		"[0, 83, 119, 80, 256]":              `got "256", want a byte`,
+		"[0, 83, 119, 80, 010]":              "octal or decimal",
+		"[0, 83, 112, 69, ...]":              `got "..."`,
+		`\x00Sw\x4`:                          "column 7: invalid escape",
+		"AFN3QA!A":                           "base64",
+		firstHalf:                            "transfer that is missing",
+		heartbeat:                            "no transfer",
+		otherLink[:len(otherLink)-3]:         "got 19 of its 20 bytes",
+		otherLink + "00":                     "frame at byte 20",
+		"005314c00b0a43404040404040404041":   "aborted",
+		traced + `] (9) \x00SpE`:             "the trace says 9",
+		traced + `]`:                         "omits the payload",
+		traced + `] "\x00SpE"...(truncated)`: "truncated",
+	} {
+		_, err := messages(in, "")
+		require.ErrorContains(t, err, want, in)
+	}
+}
+
+func FuzzRead(f *testing.F) {
+	for _, s := range []string{firstHalf + secondHalf, traced + "] (1) a", "0000 5300 5077 .SwP\n*\n0010", `0000  \0   S   w`, "[0, 83]", `b'\x00S'`} {
+		f.Add(s)
+	}
+	f.Fuzz(func(t *testing.T, in string) {
+		for _, form := range append(Forms(), "") {
+			got, _ := messages(in, form)
+			require.NotEmpty(t, got, "neither a message nor an error as %q", form)
+		}
+	})
+}
