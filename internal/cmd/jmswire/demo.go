@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"embed"
+	"encoding/hex"
 	"fmt"
 	"io"
 	"strings"
@@ -40,7 +41,7 @@ func recordings(file string) ([]recording, error) {
 			continue
 		}
 		peer, name, ok := strings.Cut(strings.TrimSpace(comment), ": ")
-		wire, err := decodeHex([]byte(digits), false)
+		wire, err := hex.DecodeString(strings.ReplaceAll(digits, " ", ""))
 		if err != nil || !ok {
 			return nil, fmt.Errorf("demo/%s: not hex with peer and case: %s", file, line)
 		}

@@ -6,13 +6,12 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"maps"
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/pasted"
 )
 
 // flags returns an empty flag set for a command.
@@ -41,43 +40,46 @@ func parse(flags *flag.FlagSet, args []string) (code int, ok bool) {
 	return exitUsage, false
 }
 
-// linesFlag adds the flag -lines.
-func linesFlag(flags *flag.FlagSet) *layout {
-	lines := new(layout)
-	flags.BoolFunc("lines", "read each line of hex as a message, or with -lines=false all lines as one", func(v string) error {
+// readingFlags adds the flags -form and -lines.
+func readingFlags(flags *flag.FlagSet) *reading {
+	r := new(reading)
+	forms := join(pasted.Forms(), func(f pasted.Form) string { return string(f) })
+	flags.Func("form", "`name` of the input's form: "+forms+" (default: detected)", func(v string) error {
+		if r.form = pasted.Form(v); !slices.Contains(pasted.Forms(), r.form) {
+			return errors.New("want one of " + forms)
+		}
+		return nil
+	})
+	flags.BoolFunc("lines", "read each line by itself, or with -lines=false all lines as one", func(v string) error {
 		each, err := strconv.ParseBool(v)
-		*lines = allOne
+		r.layout = allOne
 		if each {
-			*lines = onePerLine
+			r.layout = onePerLine
 		}
 		return err
 	})
-	return lines
+	return r
 }
 
 // peerFlag adds the flag -peer. broker completes its description.
 func peerFlag(flags *flag.FlagSet, peer *amqpjms.Peer, broker string) {
-	names := strings.Join(slices.Sorted(maps.Keys(peers())), ", ")
-	flags.Func("peer", "`name` of the broker "+broker+": "+names+" (default: any)", func(v string) error {
-		p, ok := peers()[v]
-		if !ok {
+	const names = "activemq, artemis, broker-j, rabbitmq, rabbitmq3, service-bus"
+	flags.Func("peer", "`name` of the broker "+broker+": "+names+" (default: any)", func(v string) (err error) {
+		if *peer, err = fromWords[amqpjms.Peer](v); err != nil {
 			return errors.New("want one of " + names)
 		}
-		*peer = p()
 		return nil
 	})
 }
 
-// peers returns the values of -peer.
-func peers() map[string]func() amqpjms.Peer {
-	return map[string]func() amqpjms.Peer{
-		"artemis":     amqpjms.Artemis,
-		"activemq":    amqpjms.ActiveMQ,
-		"broker-j":    amqpjms.BrokerJ,
-		"rabbitmq":    amqpjms.RabbitMQ,
-		"rabbitmq3":   amqpjms.RabbitMQ3,
-		"service-bus": amqpjms.ServiceBus,
+// fromWords parses the value of a flag or an argument. Its error does not repeat the words.
+func fromWords[T amqpjms.DeliveryMode | amqpjms.DestinationKind | amqpjms.Destination | amqpjms.Peer](words string) (T, error) {
+	var s amqpjms.Setting[T]
+	err := s.UnmarshalText([]byte(words))
+	if invalid := (*amqpjms.ValueError)(nil); errors.As(err, &invalid) {
+		err = invalid.Err
 	}
+	return s.Value, err
 }
 
 // read iterates over the names and contents of files, or of standard input without files. It sets
@@ -107,10 +109,10 @@ func (s streams) read(files []string, code *int) iter.Seq2[string, []byte] {
 }
 
 // messages is like read, for the messages in files.
-func (s streams) messages(files []string, l layout, code *int) iter.Seq2[input, *amqpjms.RawMessage] {
+func (s streams) messages(files []string, r reading, code *int) iter.Seq2[input, *amqpjms.RawMessage] {
 	return func(yield func(input, *amqpjms.RawMessage) bool) {
 		for name, data := range s.read(files, code) {
-			for _, in := range inputs(name, data, l) {
+			for _, in := range r.messages(name, data) {
 				m, err := in.parse()
 				if err != nil {
 					s.errorf("%s: %s", in.where(), reason(err))

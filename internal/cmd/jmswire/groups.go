@@ -1,10 +1,11 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
 	"strings"
+	"unicode"
 
+	"github.com/amqpjms/amqpjms/internal/pasted"
 	"github.com/amqpjms/amqpjms/internal/replay"
 )
 
@@ -21,7 +22,7 @@ func judgeGroups(s streams, args []string, judge func(*replay.Trace) (replay.Ver
 	}
 	var same, deviating, wrong int
 	for name, data := range s.read(flags.Args(), &code) {
-		traces, err := replay.Read(bytes.NewReader(data))
+		traces, err := readTraces(data)
 		if err != nil {
 			for _, line := range strings.Split(err.Error(), "\n") {
 				s.errorf("%s: %s", name, line)
@@ -43,7 +44,7 @@ func judgeGroups(s streams, args []string, judge func(*replay.Trace) (replay.Ver
 			default:
 				deviating++
 			}
-			verdict := fmt.Sprintf("%s: %s\n", t.Name, v)
+			verdict := fmt.Sprintf("%s: %s\n", oneLine(t.Name), v)
 			if !*quiet {
 				verdict = v.Table() + verdict + "\n"
 			}
@@ -58,4 +59,21 @@ func judgeGroups(s streams, args []string, judge func(*replay.Trace) (replay.Ver
 		code = exitInput
 	}
 	return max(code, s.print(total, nil))
+}
+
+// readTraces reads a file of traces, in which space at the end of a line means nothing.
+func readTraces(data []byte) ([]*replay.Trace, error) {
+	text, err := pasted.Text(data)
+	if err != nil {
+		return nil, err
+	}
+	var trimmed strings.Builder
+	for line := range strings.Lines(text) {
+		trimmed.WriteString(strings.TrimRightFunc(line, unicode.IsSpace) + "\n")
+	}
+	text = trimmed.String()
+	if space, rest, ok := strings.Cut(text, "{"); ok && strings.TrimSpace(space) == "" {
+		text = "{" + space + rest // JSON is known by its first byte; later lines keep their numbers
+	}
+	return replay.Read(strings.NewReader(text))
 }

@@ -15,15 +15,15 @@ import (
 // inspect runs jmswire inspect.
 func inspect(s streams, args []string) int {
 	flags := s.flags("inspect")
-	asJSON := flags.Bool("json", false, "print one JSON object per message, on one line")
-	lines := linesFlag(flags)
+	p := printerFlags(s, flags)
+	reading := readingFlags(flags)
 	to := receiver{received: time.Now()}
 	flags.Func("received", "when the messages were received, in `milliseconds` since 1970; an expiration from a ttl counts from then (default: now)", func(v string) error {
 		ms, err := strconv.ParseInt(v, 10, 64)
 		to.received = time.UnixMilli(ms)
 		return err
 	})
-	flags.Func("destination", "where the messages were received from, as `kind:name`, with kind queue, topic, temporary-queue or temporary-topic; replaces a missing kind or destination (default: queue, no destination)", func(v string) (err error) {
+	flags.Func("destination", "where the messages were received from, as `kind:name` or kind://name, with kind queue, topic, temporary-queue or temporary-topic; replaces a missing kind or destination (default: queue, no destination)", func(v string) (err error) {
 		to.Destination, err = parseDestination(v)
 		return err
 	})
@@ -42,35 +42,58 @@ func inspect(s streams, args []string) int {
 			to.Peer.TopicPrefix = *topicPrefix
 		}
 	})
-	show := showText
-	if *asJSON {
-		show = showJSON
-	}
-	before := ""
-	for in, m := range s.messages(flags.Args(), *lines, &code) {
-		sections, err := sectionsOf(m)
-		if err != nil {
-			s.errorf("%s: %s", in.where(), reason(err))
-			code = exitInput
-		}
-		view := view{in, m, sections, jmsOf(m, sections, to), amqpjms.Check(in.msg, to.Peer)}
-		if c := s.print(before, show(view)); c != exitOK {
-			return c
-		}
-		if !*asJSON {
-			before = "\n"
+	for in, m := range s.messages(flags.Args(), *reading, &p.code) {
+		if err := p.show(in, m, to); err != nil {
+			return s.fail(exitInput, err)
 		}
 	}
-	return code
+	return p.code
 }
 
-// parseDestination parses kind:name.
+// A printer prints messages for inspect and browse.
+type printer struct {
+	streams
+	asJSON    bool
+	separator string // before the next text
+	code      int    // exitInput after an invalid message
+}
+
+// printerFlags adds the flag -json.
+func printerFlags(s streams, flags *flag.FlagSet) *printer {
+	p := &printer{streams: s}
+	flags.BoolVar(&p.asJSON, "json", false, "print one JSON object per message, on one line")
+	return p
+}
+
+// show prints a message. It returns an error only if it cannot write.
+func (p *printer) show(in input, m *amqpjms.RawMessage, to receiver) error {
+	sections, err := sectionsOf(m)
+	if err != nil {
+		p.invalid(in, err)
+	}
+	v := view{in, m, sections, jmsOf(m, sections, to), amqpjms.Check(in.msg, to.Peer)}
+	if p.asJSON {
+		_, err = p.stdout.Write(showJSON(v))
+		return err
+	}
+	_, err = fmt.Fprintf(p.stdout, "%s%s", p.separator, showText(v))
+	p.separator = "\n"
+	return err
+}
+
+func (p *printer) invalid(in input, err error) {
+	p.errorf("%s: %s", in.where(), reason(err))
+	p.code = exitInput
+}
+
+// parseDestination parses kind://name, kind:name or a kind alone.
 func parseDestination(s string) (amqpjms.Destination, error) {
+	if d, err := fromWords[amqpjms.Destination](s); err == nil && !d.IsZero() {
+		return d, nil
+	}
 	word, name, _ := strings.Cut(s, ":")
-	for k := amqpjms.Queue; k <= amqpjms.TemporaryTopic; k++ {
-		if kindWord(k) == word {
-			return amqpjms.Destination{Kind: k, Name: name}, nil
-		}
+	if kind, _ := fromWords[amqpjms.DestinationKind](word); kind != amqpjms.UnknownKind {
+		return kind.Named(name), nil
 	}
 	return amqpjms.Destination{}, errors.New("want queue, topic, temporary-queue or temporary-topic, and a name")
 }

@@ -87,9 +87,12 @@ Problems
 `, out)
 }
 
+// transfer is a performative in hex. A message can follow it, even one of no bytes.
+const transfer = "005314c0020143"
+
 // An empty message reads like one without sections.
 func TestEmptyMessage(t *testing.T) {
-	for name, in := range map[string]string{"no bytes": "", "white space": " \n\n", "a comment": "; nothing\n"} {
+	for name, in := range map[string]string{"transfer": transfer, "frame": "0000000f02000000" + transfer} {
 		code, out, errs := jmswire(in, "inspect")
 		require.Equal(t, 0, code, "%s: %s", name, errs)
 		require.Equal(t, `standard input: message of 0 bytes
@@ -268,7 +271,7 @@ func TestValues(t *testing.T) {
 			`{"t":"uuid","v":"00112233-4455-6677-8899-aabbccddeeff"}`},
 		{"a0020aff", `binary 0aff`, `{"t":"binary","v":"0aff"}`},
 		{"a000", `binary, empty`, `{"t":"binary","v":""}`},
-		{"a108 22 5c 0a 09 c3a9 41 7f", `string "\"\\\n\té` + `A\x7f"`, `{"t":"string","v":"\"\\\n\té` + "A\x7f" + `"}`},
+		{"a108 22 5c 0a 09 c3a9 41 7f", `string "\"\\\n\té` + `A\x7f"`, `{"t":"string","v":"\"\\\n\téA\u007f"}`},
 		{"b100000000", `string ""`, `{"t":"string","v":""}`},
 		{"a303 613a62", `symbol "a:b"`, `{"t":"symbol","v":"a:b"}`},
 		{"45", `list []`, `{"t":"list","v":[]}`},
@@ -394,7 +397,6 @@ func TestLayouts(t *testing.T) {
 		{"data after a message without body", "", one[:16] + "\n005375a000\n", []string{id1}, []int{0}},
 		{"-lines: data as a separate message", "-lines", one[:16] + "\n005375a000\n", []string{id1, ""}, []int{1, 2}},
 		{"-lines, one line", "-lines", one, []string{id1}, []int{1}},
-		{"-lines, no digits", "-lines", "\n", []string{""}, []int{0}},
 		{"-lines=false: two sections of data", "-lines=false", "005375a000\n005375a00141\n", []string{""}, []int{0}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -617,7 +619,6 @@ func TestPeers(t *testing.T) {
 		_, problems, _ := strings.Cut(strings.Join(got, "\n"), "\nProblems\n")
 		require.Equal(t, strings.Join(want, "\n"), problems, peer)
 	}
-	require.Len(t, peers(), 6)
 
 	all, _ := shown(t, 0, in)
 	require.Contains(t, all, "message-id RabbitMQ, RabbitMQ 3: ulong: AMQP 0-9-1 clients get it as text")

@@ -252,7 +252,7 @@ func body(view amqpjms.View, kind amqpjms.MessageKind, sections []section) value
 // content returns the amqp-value, or the elements of all amqp-sequences. Without either, or for a
 // null, it returns none.
 func content(sections []section, none value) value {
-	var list []value
+	list := []value{} // JSON has [] for an empty sequence
 	for _, s := range sections {
 		switch v := decode(s.Value, s.valueOffset()); s.Kind {
 		case amqpjms.SectionAMQPValue:

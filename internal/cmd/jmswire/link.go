@@ -8,10 +8,10 @@ import (
 	"github.com/amqpjms/amqpjms"
 )
 
-// link prints attaches, one per line of hex text or one in binary: their meaning in JMS, and
-// go-amqp's options for the same link.
+// link prints the meaning of attaches in JMS, and go-amqp's options for the same link.
 func link(s streams, args []string) int {
 	flags := s.flags("link")
+	reading := readingFlags(flags)
 	var peer amqpjms.Peer
 	peerFlag(flags, &peer, "that receives the attaches")
 	clientID := flags.String("client-id", "", "container-id of the connection")
@@ -20,7 +20,7 @@ func link(s streams, args []string) int {
 		return code
 	}
 	for name, data := range s.read(flags.Args(), &code) {
-		for _, in := range attaches(name, data) {
+		for i, in := range reading.attaches(name, data) {
 			l, err := amqpjms.Link{}, in.err
 			if err == nil {
 				l, err = amqpjms.ParseAttach(in.msg)
@@ -28,7 +28,7 @@ func link(s streams, args []string) int {
 			if err != nil {
 				s.errorf("%s: %v", in.where(), err)
 				code = exitInput
-				if in.err != nil { // not hex, so other lines are not either
+				if in.err != nil && i == 0 { // the file is probably something else
 					break
 				}
 				continue
@@ -39,14 +39,6 @@ func link(s streams, args []string) int {
 		}
 	}
 	return code
-}
-
-// attaches returns the attaches in a file.
-func attaches(file string, data []byte) []input {
-	if len(data) > 0 && data[0] == 0 {
-		return []input{{file: file, msg: data}}
-	}
-	return eachLine(file, data)
 }
 
 // showLink returns the JMS meaning of an attach, and go-amqp's call for it.
@@ -69,7 +61,7 @@ func showLink(l amqpjms.Link, peer amqpjms.Peer, clientID string) string {
 			{"from", destinationOf(c.Destination), !l.NoTerminus},
 			{"subscription", fmt.Sprintf("%q", c.Subscription), c.Subscription != ""},
 			{"found by", foundBy(c), c.Subscription != ""},
-			{"selector", c.Selector, c.Selector != ""},
+			{"selector", quoteIfControl(c.Selector), c.Selector != ""},
 			{"no-local", "true", c.NoLocal},
 			{"pre-settled", "true", c.PreSettled},
 		} {
@@ -128,7 +120,7 @@ func destinationOf(d amqpjms.Destination) string {
 	case d.Name == "":
 		return "new " + d.Kind.String()
 	case d.Kind == amqpjms.UnknownKind:
-		return d.Name + " (unknown kind)"
+		return quoteIfControl(d.Name) + " (unknown kind)"
 	}
 	return d.String()
 }

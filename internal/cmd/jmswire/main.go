@@ -1,57 +1,24 @@
-// Command jmswire shows encoded AMQP 1.0 messages as JMS reads them, and replays traces of message
-// groups.
+// Command jmswire shows AMQP 1.0 messages as JMS reads them, from files or a live queue. It also sends
+// texts, explains selectors and links, and replays traces of message groups.
 //
 //	jmswire inspect [-json] [-lines] [FILE...]
 //	jmswire groups [-q] [FILE...]
 //	jmswire link [-peer NAME] [-client-id ID] [FILE...]
 //	jmswire select [-lines] SELECTOR [FILE...]
+//	jmswire browse [-json] [-idle TIME] URL QUEUE
+//	jmswire send [FLAGS] URL DESTINATION [TEXT]
 //	jmswire demo
-//	jmswire help [inspect|groups|link|select]
+//	jmswire help [COMMAND]
+//	jmswire -version
 //
-// Commands read standard input without a file or for "-".
-//
-// inspect prints the sections of each message, then the message as JMS reads it: kind, header
-// fields, properties and body. Last are the problems: what a peer or an application would misread,
-// reject or ignore. Long strings and binaries are truncated. The flags -received, -destination,
-// -peer, -queue-prefix and -topic-prefix set what only the receiver knows; jmswire help inspect
-// explains them.
-//
-// groups replays traces, as text or JSON lines, and prints their actions, the recorded results and
-// those of both strategies. The verdict is that they match, which deviations explain the
-// difference, or DIFFERS. -q prints only verdicts.
-//
-// link prints the meaning of attaches in JMS, and go-amqp's options for the same links. select
-// prints which messages a JMS selector matches, and why. demo shows what the library does.
-//
-// # Input
-//
-// A file that starts with byte 00, like every message, is a binary message. Others are hex text,
-// with optional white space and comments from a semicolon to the end of the line. Several lines are
-// one message each if each line is a complete message with a body, and otherwise one message if
-// they form one together. -lines and -lines=false override that.
-//
-// # JSON output
-//
-// inspect -json prints an object per message, on one line. Members with JMS names have the results
-// of JMS's getters, "special" the properties defined by JMS, and "properties", "propertiesAsString"
-// and "propertiesAsLong" the others. "header" and "sections" have the message's fields.
-//
-// A value is {"t": type, "v": value}. 64-bit numbers and timestamps, in milliseconds since 1970,
-// are decimal strings; floats are strings as printed by Java, with their "bits"; binaries are hex;
-// a map is an array of pairs; a destination has "kind" and "name". An unreadable value is {"t":
-// "error", "message": reason}.
-//
-// # Errors
-//
-// An invalid message is one line on standard error. If only its body is invalid, the rest is
-// printed too. The exit code is 1 for invalid input, for which the other messages are still
-// processed, and 2 for an invalid command line.
+// docs/jmswire.md describes the commands, the forms of input, the JSON output and the exit codes.
 package main
 
 import (
 	"fmt"
 	"io"
 	"os"
+	"runtime/debug"
 	"strings"
 )
 
@@ -75,6 +42,8 @@ func commands() []command {
 		{"groups", "[-q] [FILE...]", "replay traces of message groups, and compare", groups},
 		{"link", "[-peer NAME] [FILE...]", "print attaches of links, and how JMS sees them", link},
 		{"select", "[-lines] SELECTOR [FILE...]", "print which messages a JMS selector selects, and why", selects},
+		{"browse", "[FLAGS] URL QUEUE", "print the messages of a live queue, and remove none", browse},
+		{"send", "[FLAGS] URL DESTINATION [TEXT]", "send a text message", send},
 		{"demo", "", "show what the library does, on messages of real peers", demo},
 	}
 }
@@ -89,7 +58,7 @@ func main() { os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }
 
 // run runs jmswire and returns the exit code.
 func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	s := streams{stdin, stdout, stderr}
+	s := streams{stdin, terminal{stdout}, redactor{terminal{stderr}}}
 	if len(args) == 0 {
 		usage(stderr)
 		return exitUsage
@@ -100,6 +69,8 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		}
 	}
 	switch args[0] {
+	case "version", "-version", "--version":
+		return s.print("jmswire "+version()+"\n", nil)
 	case "help", "-h", "-help", "--help":
 		text := usageText()
 		for _, c := range commands() {
@@ -116,6 +87,14 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	return exitUsage
 }
 
+// version returns the versions of the module and of Go.
+func version() string {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		return info.Main.Version + " " + info.GoVersion
+	}
+	return "(unknown)"
+}
+
 func usage(w io.Writer) { fmt.Fprint(w, usageText()) }
 
 func usageText() string {
@@ -123,7 +102,8 @@ func usageText() string {
 	for _, c := range commands() {
 		text += fmt.Sprintf("  jmswire %-36s %s\n", c.name+" "+c.args, c.does)
 	}
-	return text + "Flags go before the files. jmswire inspect -h lists all of its flags: -peer, -destination and others.\n"
+	return text + "Flags go before the files. jmswire inspect -h lists all of its flags: -peer, -destination and others.\n" +
+		"A URL is amqp://[USER@]HOST[:PORT], with the password in " + passwordVariable + ". jmswire -version prints the version.\n"
 }
 
 // errorf prints a line on standard error.
@@ -131,8 +111,11 @@ func (s streams) errorf(format string, args ...any) {
 	fmt.Fprintln(s.stderr, oneLine(fmt.Sprintf("jmswire: "+format, args...)))
 }
 
-// oneLine replaces line breaks, which names of files can contain.
-func oneLine(text string) string { return strings.NewReplacer("\n", `\n`, "\r", `\r`).Replace(text) }
+// fail prints an error, and returns code.
+func (s streams) fail(code int, err error) int {
+	s.errorf("%s", reason(err))
+	return code
+}
 
 // print writes before and what to standard output, and returns the exit code.
 func (s streams) print(before string, what []byte) int {

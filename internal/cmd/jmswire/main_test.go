@@ -24,8 +24,11 @@ func TestUsage(t *testing.T) {
 		"  jmswire groups [-q] [FILE...]                replay traces of message groups, and compare\n" +
 		"  jmswire link [-peer NAME] [FILE...]          print attaches of links, and how JMS sees them\n" +
 		"  jmswire select [-lines] SELECTOR [FILE...]   print which messages a JMS selector selects, and why\n" +
+		"  jmswire browse [FLAGS] URL QUEUE             print the messages of a live queue, and remove none\n" +
+		"  jmswire send [FLAGS] URL DESTINATION [TEXT]  send a text message\n" +
 		"  jmswire demo                                 show what the library does, on messages of real peers\n" +
-		"Flags go before the files. jmswire inspect -h lists all of its flags: -peer, -destination and others.\n"
+		"Flags go before the files. jmswire inspect -h lists all of its flags: -peer, -destination and others.\n" +
+		"A URL is amqp://[USER@]HOST[:PORT], with the password in JMSWIRE_PASSWORD. jmswire -version prints the version.\n"
 	for _, c := range []struct {
 		name, args string
 		code       int
@@ -93,7 +96,7 @@ func (brokenPipe) Write([]byte) (int, error) { return 0, errors.New("nobody read
 func TestOutputThatCannotBeWritten(t *testing.T) {
 	for _, command := range []string{"inspect", "demo", "help"} {
 		var errs bytes.Buffer
-		code := run([]string{command}, strings.NewReader(""), brokenPipe{}, &errs)
+		code := run([]string{command}, strings.NewReader(one), brokenPipe{}, &errs)
 		require.Equal(t, 1, code, command)
 		require.Equal(t, "jmswire: nobody reads this\n", errs.String(), command)
 	}

@@ -14,7 +14,7 @@ import (
 // condition joined by AND, OR and NOT its value and those of its names.
 func selects(s streams, args []string) int {
 	flags := s.flags("select")
-	lines := linesFlag(flags)
+	reading := readingFlags(flags)
 	var consumer amqpjms.Consumer
 	flags.BoolFunc("persistent", "read messages without durable as PERSISTENT (default: NON_PERSISTENT)", func(v string) error {
 		on, err := strconv.ParseBool(v)
@@ -42,7 +42,7 @@ func selects(s streams, args []string) int {
 		s.errorf("%s", reason(err))
 		return exitUsage
 	}
-	for in, m := range s.messages(flags.Args()[1:], *lines, &code) {
+	for in, m := range s.messages(flags.Args()[1:], *reading, &code) {
 		text := showSelected(in.where(), parsed, conditions, consumer.ViewRaw(m, time.Time{}))
 		if c := s.print("", text); c != exitOK {
 			return c

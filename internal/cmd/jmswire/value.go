@@ -62,7 +62,7 @@ func show(v value) string {
 		return v.Type + " (" + show(x.Descriptor) + ") " + show(x.Value)
 	case string:
 		if v.Type == "error" {
-			return v.Type + ": " + x
+			return v.Type + ": " + oneLine(x)
 		}
 		return v.Type + " " + quote(x)
 	case []byte:

@@ -146,7 +146,7 @@ func writeProblems(w io.Writer, problems []amqpjms.Problem) {
 			n++
 		}
 		problems = problems[n:]
-		fmt.Fprintf(w, "  %s\t%s: %s\n", p.In, p.Who, p.What)
+		fmt.Fprintf(w, "  %s\t%s: %s\n", oneLine(p.In), p.Who, oneLine(p.What))
 	}
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -179,7 +180,7 @@ func inspectReceived(t *testing.T, c golden.Case) (code int, out, errs string) {
 	if at, ok := arrival(t, c); ok {
 		args = append(args, "-received", strconv.FormatInt(at, 10))
 	}
-	return jmswire(hex.EncodeToString(c.Wire()), args...)
+	return jmswire(cmp.Or(hex.EncodeToString(c.Wire()), transfer), args...)
 }
 
 // arrival returns the time of receipt. It is recorded only as part of the expiration, and does not
@@ -290,7 +291,7 @@ func TestJMSViewOfSent(t *testing.T) {
 		if c.Wire() == nil || !c.Representable() || foreign {
 			continue
 		}
-		code, out, errs := jmswire(hex.EncodeToString(c.Wire()), append([]string{"inspect", "-json"}, args[c.Text("set.peerProfile")]...)...)
+		code, out, errs := jmswire(cmp.Or(hex.EncodeToString(c.Wire()), transfer), append([]string{"inspect", "-json"}, args[c.Text("set.peerProfile")]...)...)
 		require.Equal(t, 0, code, "%s: %s", c.At(), errs)
 		if _, ok := c.Want("observed.JMSDeliveryMode"); !ok {
 			_, ok := c.Value("set.sendBodyDirectly")
@@ -326,7 +327,7 @@ func TestFieldsOfRecordings(t *testing.T) {
 			if c.Wire() == nil {
 				continue
 			}
-			code, out, errs := jmswire(string(c.Wire()), "inspect", "-json")
+			code, out, errs := jmswire(cmp.Or(string(c.Wire()), transfer), "inspect", "-json")
 			if refused(c) {
 				require.Equal(t, 1, code, c.At())
 				require.Equal(t, c.Text("error") != "body", out == "", c.At())
@@ -418,7 +419,7 @@ func TestSectionsOfRecordings(t *testing.T) {
 			if _, broken := brokenBodies()[c.Name]; notCut || broken || c.Wire() == nil || !c.Representable() || set == "hand" && refused(c) {
 				continue
 			}
-			code, out, errs := jmswire(hex.EncodeToString(c.Wire()), "inspect", "-json")
+			code, out, errs := jmswire(cmp.Or(hex.EncodeToString(c.Wire()), transfer), "inspect", "-json")
 			require.Equal(t, 0, code, "%s: %s", c.At(), errs)
 			at := 0
 			var got, want []string

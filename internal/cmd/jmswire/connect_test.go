@@ -1,0 +1,83 @@
+package main
+
+import (
+	"io"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/stretchr/testify/require"
+)
+
+// serve returns the URL of a broker, with a user and no password.
+func serve(t *testing.T, b *amqptest.Broker) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	t.Cleanup(func() { l.Close(); b.Cut() })
+	b.Password = "s/e@cret"
+	t.Setenv(passwordVariable, b.Password)
+	relay := func(to, from net.Conn) { _, _ = io.Copy(to, from); to.Close() }
+	go func() {
+		for client, err := l.Accept(); err == nil; client, err = l.Accept() {
+			broker := b.Dial()
+			go relay(client, broker)
+			go relay(broker, client)
+		}
+	}()
+	return "amqp://user@" + l.Addr().String()
+}
+
+const artemis = "apache-activemq-artemis"
+
+func TestSend(t *testing.T) {
+	b := &amqptest.Broker{Product: artemis}
+	url := serve(t, b)
+	out := succeeds(t, "\ufeffa\r\n", "send", "-delay=5s", "-group=g", "-mode=NON_PERSISTENT", "-property=n:short=7", "-property=s=a=b", url, "q")
+	require.Regexp(t, `^sent ID:\S+ to queue q\n$`, out)
+	for args, want := range map[string]string{
+		"% q":                        "empty input",
+		"% q -delay=5s":              "flags, then",
+		"% topic:q x":                "ambiguous destination",
+		"-property n:byte=128 % q x": "byte: value out of range",
+		"-property n:date=1 % q x":   "want the type",
+		"-property n % q x":          "want name=value",
+	} {
+		code, _, errs := jmswire("", strings.Fields("send "+strings.ReplaceAll(args, "%", url))...)
+		require.NotZero(t, code, args)
+		require.Contains(t, errs, want, args)
+	}
+	require.Len(t, b.Messages("q"), 1)
+	require.Regexp(t, `(?s)x-opt-delivery-time.*NON_PERSISTENT.*JMSXGroupID +string "g".* n +short 7.* s +string "a=b".*body +string "a\\r\\n"`,
+		succeeds(t, string(b.Messages("q")[0]), "inspect"))
+}
+
+func TestBrowseEnds(t *testing.T) {
+	for _, c := range []struct {
+		product string
+		code    int
+		want    string
+	}{
+		{artemis, 0, "0 messages, none removed; ended after 1ms"},
+		{"other", 1, "cannot browse on an unknown broker"},
+	} {
+		code, _, errs := jmswire("", "browse", "-idle=1ms", serve(t, &amqptest.Broker{Product: c.product}), "q")
+		require.Equal(t, c.code, code, errs)
+		require.Contains(t, errs, c.want)
+	}
+}
+
+// A cutter drops a broker's connections when something is printed.
+type cutter struct{ *amqptest.Broker }
+
+func (c cutter) Write(b []byte) (int, error) { c.Cut(); return len(b), nil }
+
+func TestBrowseReportsWhatItCannotShow(t *testing.T) {
+	b := &amqptest.Broker{Product: artemis}
+	url := serve(t, b)
+	b.Publish("q", []byte(unhex("00537945")))
+	b.Publish("q", []byte(unhex(one)))
+	var errs strings.Builder
+	require.Equal(t, 1, run([]string{"browse", "-idle=1m", url, "q"}, nil, cutter{b}, &errs))
+	require.Regexp(t, `queue q #1: .*descriptor 0x79\n.*the list may be incomplete`, errs.String())
+}

@@ -1,0 +1,122 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"strconv"
+	"strings"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/pasted"
+)
+
+// send sends a TextMessage, and prints its id when the broker has it.
+func send(s streams, args []string) int {
+	var p amqpjms.Producer
+	var m amqpjms.Message
+	flags := s.flags("send")
+	to := targetFlags(flags)
+	peerFlag(flags, &to.options.Peer, "if it cannot be detected")
+	flags.DurationVar(&p.DeliveryDelay, "delay", 0, "delivery delay, such as 30s")
+	flags.DurationVar(&p.TimeToLive, "ttl", 0, "time to live (default: unlimited)")
+	flags.Func("mode", "delivery `mode`: persistent or non-persistent (default: persistent)", func(v string) (err error) {
+		p.Mode, err = fromWords[amqpjms.DeliveryMode](v)
+		return err
+	})
+	flags.Func("group", "`name` of the message group (JMSXGroupID)", func(v string) error { return setProperty(&m, "JMSXGroupID="+v) })
+	flags.Func("property", "a property as `name[:type]=value`, with type "+propertyTypes+" (default: string); can be repeated", func(v string) error {
+		return setProperty(&m, v)
+	})
+	if code, ok := parse(flags, args); !ok {
+		return code
+	}
+	text := flags.Arg(2)
+	if flags.NArg() < 2 || flags.NArg() > 3 || len(text) > 1 && text[0] == '-' {
+		return s.fail(exitUsage, errors.New("send takes flags, then a URL, a destination and a text; a text that starts with - must come from standard input"))
+	}
+	if err := to.set(flags.Arg(0), flags.Arg(1)); err != nil {
+		return s.fail(exitUsage, err)
+	}
+	if flags.NArg() == 2 || text == "-" {
+		var err error
+		if text, err = readBody(s.stdin); err != nil {
+			return s.fail(exitInput, fmt.Errorf("standard input: %w", err))
+		}
+	}
+	p.Destination, m.Body = to.destination, amqpjms.NewText(text).Body
+	to.options.Logger = slog.New(slog.DiscardHandler) // Send returns what matters
+	var stamp amqpjms.Stamp
+	if err := to.use(func(c *amqpjms.Client) (err error) {
+		ctx, cancel := context.WithTimeout(context.Background(), to.timeout)
+		defer cancel()
+		stamp, err = c.Send(ctx, p, &m)
+		return err
+	}); err != nil {
+		return s.fail(exitInput, err)
+	}
+	return s.print(fmt.Sprintf("sent %s to %v\n", stamp.MessageID.JMSMessageID(), p.Destination), nil)
+}
+
+// readBody reads a text, and keeps its line ends.
+func readBody(r io.Reader) (string, error) {
+	data, err := io.ReadAll(r)
+	if err != nil {
+		return "", err
+	}
+	if len(data) == 0 {
+		return "", errors.New(`empty input; to send an empty text, give "" as the last argument`)
+	}
+	return pasted.UTF8(data)
+}
+
+const propertyTypes = "string, boolean, byte, short, int, long, float or double"
+
+// setProperty sets a property, or the field that it stands for, from name[:type]=value.
+func setProperty(m *amqpjms.Message, arg string) error {
+	key, text, ok := strings.Cut(arg, "=")
+	name, kind, _ := strings.Cut(key, ":")
+	if !ok || name == "" {
+		return errors.New("want name=value or name:type=value")
+	}
+	v, err := parseValue(kind, text)
+	if number := (*strconv.NumError)(nil); errors.As(err, &number) {
+		return fmt.Errorf("%s: %w", kind, number.Err)
+	} else if err != nil {
+		return err
+	}
+	if isField, err := m.SetField(name, v); isField || err != nil {
+		return err
+	}
+	m.Properties = append(m.Properties, amqpjms.Entry{Name: name, Value: v})
+	return nil
+}
+
+// parseValue returns the AMQP value for a Java type.
+func parseValue(kind, text string) (any, error) {
+	switch kind {
+	case "", "string":
+		return text, nil
+	case "boolean":
+		return strconv.ParseBool(text)
+	case "byte":
+		n, err := strconv.ParseInt(text, 10, 8)
+		return int8(n), err
+	case "short":
+		n, err := strconv.ParseInt(text, 10, 16)
+		return int16(n), err
+	case "int":
+		n, err := strconv.ParseInt(text, 10, 32)
+		return int32(n), err
+	case "long":
+		return strconv.ParseInt(text, 10, 64)
+	case "float":
+		f, err := strconv.ParseFloat(text, 32)
+		return float32(f), err
+	case "double":
+		return strconv.ParseFloat(text, 64)
+	}
+	return nil, errors.New("want the type " + propertyTypes)
+}
