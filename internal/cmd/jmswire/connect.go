@@ -45,7 +45,7 @@ func (t *target) set(address, destination string) error {
 		}
 		destination = "queue://" + destination
 	}
-	if t.destination, err = fromWords[amqpjms.Destination](destination); err != nil {
+	if t.destination.Set(destination) != nil {
 		return errors.New("invalid destination: want the name of a queue, queue://NAME or topic://NAME")
 	}
 	if t.timeout <= 0 {

@@ -64,22 +64,12 @@ func readingFlags(flags *flag.FlagSet) *reading {
 // peerFlag adds the flag -peer. broker completes its description.
 func peerFlag(flags *flag.FlagSet, peer *amqpjms.Peer, broker string) {
 	const names = "activemq, artemis, broker-j, rabbitmq, rabbitmq3, service-bus"
-	flags.Func("peer", "`name` of the broker "+broker+": "+names+" (default: any)", func(v string) (err error) {
-		if *peer, err = fromWords[amqpjms.Peer](v); err != nil {
+	flags.Func("peer", "`name` of the broker "+broker+": "+names+" (default: any)", func(v string) error {
+		if peer.Set(v) != nil {
 			return errors.New("want one of " + names)
 		}
 		return nil
 	})
-}
-
-// fromWords parses the value of a flag or an argument. Its error does not repeat the words.
-func fromWords[T amqpjms.DeliveryMode | amqpjms.DestinationKind | amqpjms.Destination | amqpjms.Peer](words string) (T, error) {
-	var s amqpjms.Setting[T]
-	err := s.UnmarshalText([]byte(words))
-	if invalid := (*amqpjms.ValueError)(nil); errors.As(err, &invalid) {
-		err = invalid.Err
-	}
-	return s.Value, err
 }
 
 // read iterates over the names and contents of files, or of standard input without files. It sets

@@ -88,12 +88,13 @@ func (p *printer) invalid(in input, err error) {
 
 // parseDestination parses kind://name, kind:name or a kind alone.
 func parseDestination(s string) (amqpjms.Destination, error) {
-	if d, err := fromWords[amqpjms.Destination](s); err == nil && !d.IsZero() {
+	var d amqpjms.Destination
+	if d.Set(s) == nil && !d.IsZero() {
 		return d, nil
 	}
 	word, name, _ := strings.Cut(s, ":")
-	if kind, _ := fromWords[amqpjms.DestinationKind](word); kind != amqpjms.UnknownKind {
-		return kind.Named(name), nil
+	if d.Kind.Set(word) == nil && d.Kind != amqpjms.UnknownKind {
+		return d.Kind.Named(name), nil
 	}
 	return amqpjms.Destination{}, errors.New("want queue, topic, temporary-queue or temporary-topic, and a name")
 }

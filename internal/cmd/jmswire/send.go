@@ -22,9 +22,11 @@ func send(s streams, args []string) int {
 	peerFlag(flags, &to.options.Peer, "if it cannot be detected")
 	flags.DurationVar(&p.DeliveryDelay, "delay", 0, "delivery delay, such as 30s")
 	flags.DurationVar(&p.TimeToLive, "ttl", 0, "time to live (default: unlimited)")
-	flags.Func("mode", "delivery `mode`: persistent or non-persistent (default: persistent)", func(v string) (err error) {
-		p.Mode, err = fromWords[amqpjms.DeliveryMode](v)
-		return err
+	flags.Func("mode", "delivery `mode`: persistent or non-persistent (default: persistent)", func(v string) error {
+		if p.Mode.Set(v) != nil {
+			return errors.New("want persistent or non-persistent")
+		}
+		return nil
 	})
 	flags.Func("group", "`name` of the message group (JMSXGroupID)", func(v string) error { return setProperty(&m, "JMSXGroupID="+v) })
 	flags.Func("property", "a property as `name[:type]=value`, with type "+propertyTypes+" (default: string); can be repeated", func(v string) error {
