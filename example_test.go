@@ -275,7 +275,7 @@ func ExampleWorkers() {
 }
 
 // A requester selects its reply by a correlation id, which survives brokers that change the message id.
-func ExamplePeer_ReplySelector() {
+func Example_replySelector() {
 	peer, request := amqpjms.Artemis(), new(amqp.Message)
 	editor := amqpjms.Editor{Peer: peer}
 	id := amqpjms.NewID()
