@@ -1,6 +1,7 @@
 package amqpjms
 
 import (
+	"errors"
 	"strconv"
 
 	"github.com/Azure/go-amqp"
@@ -77,6 +78,8 @@ func (c *checker) wellFormed(s *Section) bool {
 	switch r.Walk(); {
 	case r.Err() == nil:
 		return true
+	case errors.As(r.Err().Err, new(wire.ZeroWidthError)):
+		c.undecodable(s.place(), r.Err().Err.Error()+harmsLink)
 	case start.TooDeep(0):
 		c.add(s.place(), whoGoAMQP, "nested more than "+strconv.Itoa(wire.MaxDepth)+" deep, and not checked: such a value can overflow the stack")
 	default:

@@ -311,22 +311,16 @@ func readDescribed(r *wire.Reader, depth int) any {
 		r.Fail(r.Offset(), goamqp.ErrTooDeep)
 		return nil
 	}
-	start := r.Offset()
-	raw := RawValue(r.Value())
-	descriptor, value, _ := raw.Described()
-	d, err := descriptor.scalar()
-	switch {
-	case r.Err() != nil:
-		return nil
-	case err != nil || d.typ != wire.Ulong && d.typ != wire.Symbol:
-		return raw
+	inside := *r
+	code, symbol := inside.Descriptor()
+	if inside.Err() != nil {
+		return RawValue(r.Value())
 	}
-	inner := wire.NewReader(value)
-	v := Described{Descriptor: d.value(), Value: readAny(&inner, depth+1)}
-	if e := inner.Err(); e != nil {
-		r.Fail(start, e.Err)
+	*r = inside
+	if symbol != nil {
+		return Described{Descriptor: amqp.Symbol(symbol), Value: readAny(r, depth+1)}
 	}
-	return v
+	return Described{Descriptor: code, Value: readAny(r, depth+1)}
 }
 
 // readPairs reads and leaves an entered map of n pairs.
@@ -451,7 +445,7 @@ func inPlace[T any](r *wire.Reader, n int, read func() T) []T {
 // elements is inPlace for scalars, which it reads from a copy that has their format code.
 func elements[T any](r *wire.Reader, constructor []byte, n int, read func(*wire.Reader) T) []T {
 	var e wire.Reader
-	return inPlace(r, n, func() T {
+	next := func() T {
 		at := r.Offset()
 		e = r.Element(constructor)
 		x := read(&e)
@@ -459,7 +453,11 @@ func elements[T any](r *wire.Reader, constructor []byte, n int, read func(*wire.
 			r.Fail(at, e.Err().Err)
 		}
 		return x
-	})
+	}
+	if n > r.Len() { // the elements have no data, so they are all equal
+		return slices.Repeat([]T{next()}, n)
+	}
+	return inPlace(r, n, next)
 }
 
 // A Described is a value of a described type [amqp 1.1.2], such as .NET's DateTimeOffset, a long

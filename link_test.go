@@ -788,7 +788,7 @@ func TestParseAttach(t *testing.T) {
 			strings.Replace(list(`a3 01 "k" 00 53 07 a1 01 "s" a3 01 "l" 45`), "d0", "d1", 1)), Link{Name: "n", Receiver: true, Address: "q"}, ""},
 		{"too many fields", `00 53 12 c0 10 0f ` + strings.Repeat("40 ", 15), Link{}, "amqpjms: attach at byte 6: 15 fields, want at most 14"},
 		{"huge array of capabilities without bytes", attach(`53 12`, `53 28`, `a1 01 "q" 40 40 40 40 40 40 40 40 40 f0 00000005 ffffffff 40`),
-			Link{}, "amqpjms: attach at byte 48: count too large for 0 bytes: unexpected EOF"},
+			Link{}, "amqpjms: attach at byte 48: too many array elements of zero width: got 4294967295, want at most 32"},
 		{"a coordinator", `00 53 12 c0 0f 07 a1 01 "n" 43 42 40 40 40 00 53 30 c0 01 00`, Link{Name: "n", NoTerminus: true}, ""},
 		{"not an attach", `00 53 11 45`, Link{}, "amqpjms: attach at byte 0: want amqp:attach:list"},
 		{"truncated attach", `00 53 12 c0 05 01 a1`, Link{}, "amqpjms: attach at byte 7: unexpected EOF"},

@@ -1,6 +1,7 @@
 package amqpjms
 
 import (
+	"bytes"
 	"encoding/binary"
 	"slices"
 	"testing"
@@ -83,4 +84,18 @@ func TestErrorsDoNotQuoteBodies(t *testing.T) {
 		concealed(Editor{}.Append(nil, Stamp{}, &Message{Body: Body{Value: v}}))
 		concealed(Editor{}.Append(nil, Stamp{}, &Message{Body: Body{Sequences: [][]any{{v}}}}))
 	}
+}
+
+func TestZeroWidthElementsDoNotAllocate(t *testing.T) {
+	allocations := func(count string) float64 {
+		v := viewOfBytes(t, `00 53 77 e0 02 `+count+` 41`)
+		return testing.AllocsPerRun(10, func() { must(v.Object()) })
+	}
+	require.Equal(t, allocations("02"), allocations("ff"))
+}
+
+// The value after the descriptors is missing, which only a reader that passes them all can see.
+func TestDeepDescriptorsAreRefusedAtTheLimit(t *testing.T) {
+	_, err := RawValue(bytes.Repeat([]byte{0x00, 0x44}, 1000)).decode()
+	require.ErrorContains(t, err, "nested too deep")
 }

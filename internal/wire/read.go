@@ -685,6 +685,16 @@ func (r *Reader) Array() (outer Outer, constructor []byte, n int) {
 	return outer, constructor, n
 }
 
+// A ZeroWidthError reports an array that is valid AMQP, but exceeds [mostEmpty].
+type ZeroWidthError struct{ count, most uint32 }
+
+func (e ZeroWidthError) Error() string {
+	return fmt.Sprintf("too many array elements of zero width: got %d, want at most %d", e.count, e.most)
+}
+
+// Unwrap returns [io.ErrUnexpectedEOF], as for every count that is too large.
+func (ZeroWidthError) Unwrap() error { return io.ErrUnexpectedEOF }
+
 // mostEmpty returns how many elements without data an array can have in any case. AMQP has no limit,
 // but this one keeps four bytes from decoding to more than 256.
 func mostEmpty(code byte) int {
@@ -710,12 +720,12 @@ func (r *Reader) constructor(n, count int) []byte {
 	if sizes[elem] == undefined {
 		r.Fail(r.off-1, undefinedCode(elem))
 	}
-	most := r.Len()
-	if sizes[elem] == 0 {
-		most = max(len(r.b)-start, mostEmpty(elem))
-	}
-	if uint(n) > uint(most) {
-		r.tooMany(count)
+	if sizes[elem] != 0 {
+		if uint(n) > uint(r.Len()) {
+			r.tooMany(count)
+		}
+	} else if most := max(len(r.b)-start, mostEmpty(elem)); uint(n) > uint(most) {
+		r.Fail(count, ZeroWidthError{uint32(n), uint32(most)})
 	}
 	if r.err != nil {
 		return nil

@@ -682,7 +682,7 @@ func TestEnterErrors(t *testing.T) {
 		{"map32, count too large", x("d1 00000006 00000004 40 41"), mapping, 5, tooMany(2)},
 		{"array8, count too large", x("e0 04 03 50 01 02"), array, 2, tooMany(2)},
 		{"array32, count too large", x("f0 00000007 00000003 50 01 02"), array, 5, tooMany(2)},
-		{"array, count too large without bytes", x("e0 02 21 40"), array, 2, tooMany(0)},
+		{"array, count too large without bytes", x("e0 02 21 40"), array, 2, "too many array elements of zero width: got 33, want at most 32"},
 		{"array, described, count too large", x("e0 06 02 00 53 77 50 01"), array, 2, tooMany(1)},
 
 		{"map8, odd", x("c1 04 03 40 41 42"), mapping, 3, "map with an odd number of keys and values"},
@@ -712,7 +712,7 @@ func TestEnterErrors(t *testing.T) {
 					requireZero(t, got, "%s of %x", rd.name, c.b)
 				}
 			}
-			if strings.HasSuffix(c.msg, eof) {
+			if strings.HasSuffix(c.msg, eof) || strings.Contains(c.msg, "zero width") {
 				require.ErrorIs(t, r.Err(), io.ErrUnexpectedEOF)
 			} else {
 				require.NotErrorIs(t, r.Err(), io.ErrUnexpectedEOF)
