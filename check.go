@@ -313,7 +313,7 @@ func (c *checker) annotationKeys(section []byte, in string) {
 			}
 			c.key(seen, name, in, readSectionKeys)
 			if in == "message-annotations" && value == wire.Null {
-				c.defect(in, productRabbitMQ, quote(name)+" is null"+endsConsumers)
+				c.each(in, quote(name)+" is null"+endsConsumers, (*Peer).failsOnNullAnnotation)
 			}
 			if in != "footer" && !bytes.HasPrefix(name, []byte("x-")) {
 				c.add(in, whoAMQP, "key "+quote(name)+" is reserved: it does not start with x-") // [amqp 3.2.10]

@@ -36,7 +36,8 @@ type Message struct {
 
 	// Annotations are further message annotations, such as x-opt-partition-key, with any AMQP value.
 	// As in a [Change], nil or an absent value means no annotation. The names for the kind of message,
-	// the kinds of destinations and the delay are errors, because other fields decide them.
+	// the kinds of destinations and the delay are errors, because other fields decide them. An AMQP null
+	// is left out for RabbitMQ, which cannot deliver it.
 	Annotations []Entry `json:",omitzero"`
 }
 
@@ -126,7 +127,7 @@ func (e Editor) Append(dst []byte, s Stamp, m *Message) ([]byte, error) {
 		h.TTL = headerTTL(int64(ttl))
 	}
 	past := m.history(&s)
-	b, err := m.appendAnnotations(h.AppendTo(dst), &s, body.Annotation, past)
+	b, err := e.appendAnnotations(h.AppendTo(dst), &s, m, body.Annotation, past)
 	if err != nil {
 		return dst, err
 	}
@@ -197,7 +198,7 @@ func (m *Message) check(s *Stamp) (err error) {
 }
 
 // appendAnnotations appends the message annotations. kind is that of the message, or nil.
-func (m *Message) appendAnnotations(b []byte, s *Stamp, kind any, past history) (_ []byte, err error) {
+func (e *Editor) appendAnnotations(b []byte, s *Stamp, m *Message, kind any, past history) (_ []byte, err error) {
 	before := len(b)
 	b = wire.AppendDescriptor(b, uint64(SectionMessageAnnotations))
 	start, n := len(b), 0
@@ -216,6 +217,7 @@ func (m *Message) appendAnnotations(b []byte, s *Stamp, kind any, past history) 
 	}
 	own(delay)
 	if len(m.Annotations) > 0 {
+		noNulls := e.Peer.failsOnNullAnnotation() || s.Peer.failsOnNullAnnotation()
 		var seen nameSet
 		for _, a := range m.Annotations {
 			if removes(a.Value) {
@@ -225,7 +227,7 @@ func (m *Message) appendAnnotations(b []byte, s *Stamp, kind any, past history) 
 			if b, err = appendAnnotation(b, a, &seen); err != nil {
 				return b, err
 			}
-			if past.outdatesName(brokerAnnotations[:], a.Name) {
+			if past.outdatesName(brokerAnnotations[:], a.Name) || noNulls && ValueOf(a.Name, a.Value).IsNull() {
 				b = b[:entry] // only check it, as Apply does
 			} else {
 				n += 2

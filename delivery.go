@@ -45,8 +45,8 @@ type Producer struct {
 // *amqp.Message; an encoder of your own also needs [Stamp.Annotations],
 // [Stamp.ApplicationProperties] and [Body.Outgoing]. Stamps can be compared with ==.
 //
-// To write a stored message again, fill a Stamp from what its [View] returned. Header is then
-// that of [Header.Explicit], and DeliveryDelay the time between Timestamp and DeliveryTime.
+// [View.Parts] returns the Stamp of a received message, to write it again as it was. To write it for
+// another peer or destination, make a new Stamp: Address and Header belong to the earlier delivery.
 type Stamp struct {
 	Peer        Peer // receiver of the message
 	Header      Header

@@ -450,8 +450,8 @@ func (p Producer) Prepare(m *amqp.Message, now time.Time) (Stamp, error) {
 // absolute-expiry-time and creation-time, x-opt-jms-dest, the delay, and the body and kind that
 // [Body.Outgoing] returns. It removes other delays, x-opt-to-type, the delivery tag, and the stale
 // properties of brokers that docs/java-clients.md lists, such as scheduledJobId and with it a repeat
-// schedule: delete that property first to keep a new schedule. Delivery annotations
-// stay: remove them before resending a received message.
+// schedule: delete that property first to keep a new schedule. For RabbitMQ it removes message
+// annotations that are null. Delivery annotations stay: remove them before resending a received message.
 //
 // The error, a *[ValueError], is for a delay that the peer does not support, a body of mixed
 // sections, and values that go-amqp cannot write or would change: invalid text, more than 100 nested
@@ -503,7 +503,9 @@ func (s *Stamp) annotate(had amqp.Annotations, kind any) (amqp.Annotations, erro
 		if err := checkAnnotationKey(had, key); err != nil {
 			return nil, err
 		}
-		a[key] = value
+		if !s.Peer.failsOnNullAnnotation() || !ValueOf(name, value).IsNull() {
+			a[key] = value
+		}
 	}
 	destination, delay := s.annotations()
 	if destination.name != "" {

@@ -154,10 +154,18 @@ func (s *Stamp) ready(b *Body) (err error) {
 	if err == nil && b.ContentEncoding != "" {
 		err = checkSymbol("content-encoding", b.ContentEncoding)
 	}
-	if err == nil && b.form() == formMixed { // [amqp 3.2]
-		err = b.wrong("want one of Data, Sequences and Value")
+	if err == nil {
+		err = b.checkUnmixed()
 	}
 	return err
+}
+
+// checkUnmixed returns an error if the body has sections of several kinds [amqp 3.2].
+func (b *Body) checkUnmixed() error {
+	if b.form() == formMixed {
+		return b.wrong("want one of Data, Sequences and Value")
+	}
+	return nil
 }
 
 // checkScheduled returns an error if the application's AMQ_SCHEDULED_DELAY conflicts with a delay

@@ -145,3 +145,22 @@ func TestForwardKeepsKindWithoutBody(t *testing.T) {
 		}
 	}
 }
+
+// Parts keeps a null annotation, so a bridge could otherwise stop every consumer of a queue.
+func TestNullAnnotationIsNotSentToRabbitMQ(t *testing.T) {
+	_, m, err := Consumer{}.ViewRaw(parseRaw(t, encoded(t, `00 53 72 c1 0d 04 a3 03 "x-a" 40 a3 03 "x-b" 41`)), sentAt()).Parts()
+	require.NoError(t, err)
+	for peer, kept := range map[Peer]bool{RabbitMQ(): false, Artemis(): true} {
+		applied := &amqp.Message{Annotations: amqp.Annotations{"x-a": nil, "x-b": true}}
+		require.NoError(t, Stamp{Peer: peer}.Apply(applied))
+		for way, b := range map[string][]byte{
+			"stamp":  must(Editor{}.Append(nil, Stamp{Peer: peer}, &m)),
+			"editor": must(Editor{Peer: peer}.Append(nil, Stamp{}, &m)),
+			"Apply":  must(applied.MarshalBinary()),
+		} {
+			v := Consumer{}.ViewRaw(parseRaw(t, b), sentAt())
+			require.Equal(t, kept, v.Annotation("x-a").Exists(), "%s, %s", peer.Product, way)
+			require.True(t, v.Annotation("x-b").Exists(), "%s, %s", peer.Product, way)
+		}
+	}
+}

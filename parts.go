@@ -19,6 +19,9 @@ import (
 // message. Delivery annotations, the footer, and annotations with a number as key are left out. If
 // the consumer's Peer cannot write the message's delay, that of the Stamp has the form it came in.
 // The strings of an encoded message share one allocation: clone one that you keep for long.
+//
+// The Message keeps what brokers route and deduplicate by, such as Artemis's _AMQ_DUPL_ID. To pass a
+// message on to another destination, use [Client.Forward], which removes that.
 func (v View) Parts() (s Stamp, m Message, err error) {
 	from := v.from()
 	s.Peer, s.Destination = from.peer, from.destination
@@ -64,6 +67,9 @@ func (p *pending) take(v View, s *Stamp, m *Message) error {
 	m.GroupSeq, errs[11] = v.GroupSeq()
 	m.ReplyToGroupID, errs[12] = v.ReplyToGroupID()
 	s.Address, m.Body = to.v, bodyOf(decoded)
+	// go-amqp does not check text, or which sections a body has.
+	text, _ := m.Body.Value.(string)
+	err := cmp.Or(cmp.Or(errs[:]...), m.Body.checkUnmixed(), concealed(checkText("text", text)))
 	m.Body.Annotation = kindByte(numberFrom(m.Body.Annotation))
 	p.delays = delaysOf(decoded, s.Peer.Delay == DelayProperty)
 	p.delays.created = numberFromTime(propertiesOf(decoded).CreationTime)
@@ -71,19 +77,21 @@ func (p *pending) take(v View, s *Stamp, m *Message) error {
 
 	for name, value := range v.ApplicationProperties() {
 		if !v.hidden(name) {
+			err = cmp.Or(err, checkText(value.what, name), value.checkText())
 			m.Properties = append(m.Properties, value.entry(isPlainProperty(name, value.s.typ)))
 		}
 	}
 	for key := range decoded.Annotations {
 		if name, ok := textFrom(key); ok && !ownsAnnotation(name) {
 			value := v.Annotation(name)
+			err = cmp.Or(err, checkSymbol(value.what, name), value.checkText())
 			m.Annotations = append(m.Annotations, value.entry(isJMSType(value.s.typ)))
 		}
 	}
 	byName := func(a, b Entry) int { return strings.Compare(a.Name, b.Name) }
 	slices.SortFunc(m.Properties, byName)
 	slices.SortFunc(m.Annotations, byName)
-	return cmp.Or(errs[:]...)
+	return err
 }
 
 // read collects the parts of an encoded message.

@@ -303,3 +303,21 @@ func TestPartsAllocs(t *testing.T) {
 	// The text before the body, the lists of properties and of data, and one string in an Entry.
 	allocs(t, 4, "Parts", func() { _, _, _ = Consumer{}.ViewRaw(raw, sentAt()).Parts() })
 }
+
+func TestPartsRefusesWhatGoAMQPLetsThrough(t *testing.T) {
+	for rule, message := range map[string]string{
+		"mixed body":         `00 53 75 a0 01 01 00 53 77 41`,
+		"name of annotation": `00 53 72 c1 05 02 a3 01 ff 41`,
+		"text of annotation": `00 53 72 c1 07 02 a3 01 "x" a1 01 ff`,
+		"name of property":   `00 53 74 c1 05 02 a1 01 ff 41`,
+		"text of property":   `00 53 74 c1 07 02 a1 01 "p" a1 01 ff`,
+		"text of body":       `00 53 77 a1 01 ff`,
+	} {
+		var m amqp.Message
+		require.NoError(t, m.UnmarshalBinary(encoded(t, message)), rule)
+		for _, v := range []View{Consumer{}.ViewRaw(parseRaw(t, encoded(t, message)), sentAt()), {Message: &m}} {
+			_, _, err := v.Parts()
+			require.Error(t, err, rule)
+		}
+	}
+}

@@ -309,3 +309,7 @@ func markedAnyhow(s string) bool {
 	without, _ := cutMarker(idPrefix + s)
 	return with+without != ""
 }
+
+// failsOnNullAnnotation reports whether the peer accepts a message annotation that is null, and then
+// ends the connection of every consumer.
+func (p *Peer) failsOnNullAnnotation() bool { return p.Product == productRabbitMQ }

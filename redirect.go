@@ -91,7 +91,7 @@ func (m *RawMessage) appendRedirected(dst []byte, c Change, peer Peer, to Destin
 	if peer.checksUserID() {
 		fields[FieldUserID] = nil
 	}
-	if peer.Product == productRabbitMQ { // accepts a null, and then ends the connection of every consumer
+	if peer.failsOnNullAnnotation() {
 		c.Annotations = append(c.Annotations, m.nullAnnotations()...)
 	}
 	c.Annotations = append(c.Annotations, Entry{AnnotationDestination, to.Kind.Annotation()}, Entry{Name: annotationToType})

@@ -5,7 +5,6 @@ import (
 	"math"
 	"strings"
 	"sync"
-	"unicode/utf8"
 
 	"github.com/amqpjms/amqpjms/internal/selector"
 	"github.com/amqpjms/amqpjms/internal/wire"
@@ -115,9 +114,10 @@ func selectorValue(v Value) (selector.Value, error) {
 		return selector.OfBroken(), v.err
 	case !v.exists:
 		return selector.OfNull(), nil
-	case !utf8.ValidString(v.s.text): // the reader has checked encoded text
-		return selector.OfBroken(), v.wrong(quote(v.s.text), errNotUTF8.Error())
 	case v.s.isText(): // copied, as the caller may reuse its bytes for the next value
+		if err := v.checkText(); err != nil {
+			return selector.OfBroken(), err
+		}
 		return selector.OfString(v.s.string()), nil
 	}
 	return selectorScalar(&v.s), nil

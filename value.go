@@ -308,3 +308,11 @@ type Entry struct {
 	Name  string
 	Value any
 }
+
+// checkText returns an error for a Go string that is not UTF-8. The reader has checked encoded text.
+func (v *Value) checkText() error {
+	if isText(v.s.text) {
+		return nil
+	}
+	return v.wrong(quote(v.s.text), errNotUTF8.Error())
+}
