@@ -10,26 +10,56 @@ import (
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
+// An annotationRole says which field of a Stamp or Message a message annotation stands for.
+type annotationRole uint8
+
+const (
+	roleNone annotationRole = iota // the mapping does not own it
+	roleKind
+	roleTo
+	roleToType
+	roleReplyTo
+	roleReplyType
+	roleDelay // plus its DelayForm
+)
+
+func (f DelayForm) role() annotationRole { return roleDelay + annotationRole(f) }
+
+func roleOf(name string) annotationRole {
+	switch name {
+	case AnnotationMessageKind:
+		return roleKind
+	case AnnotationDestination:
+		return roleTo
+	case annotationToType:
+		return roleToType
+	case AnnotationReplyTo:
+		return roleReplyTo
+	case annotationReplyType:
+		return roleReplyType
+	}
+	for _, form := range delayOrder {
+		if f := &delayForms[form]; f.name == name && !f.property {
+			return form.role()
+		}
+	}
+	return roleNone
+}
+
 // annotationSource returns the field that decides a message annotation, or "" if the mapping does
 // not own it. stamped reports whether every send replaces the annotation.
 func annotationSource(name string) (field string, stamped bool) {
-	switch name {
-	case AnnotationMessageKind:
+	switch roleOf(name) {
+	case roleNone:
+		return "", false
+	case roleKind:
 		return "Message.Body", true
-	case AnnotationDestination, annotationToType:
+	case roleTo, roleToType:
 		return "Producer.Destination", true
-	case AnnotationDeliveryTime, AnnotationDeliveryDelay, AnnotationEnqueueTime:
-		return "Producer.DeliveryDelay", true
-	case AnnotationReplyTo, annotationReplyType:
+	case roleReplyTo, roleReplyType:
 		return "Message.ReplyTo", false
 	}
-	return "", false
-}
-
-// ownsAnnotation reports whether a message annotation stands for a field of a Stamp or Message.
-func ownsAnnotation(name string) bool {
-	field, _ := annotationSource(name)
-	return field != ""
+	return "Producer.DeliveryDelay", true
 }
 
 // A numberEntry is an annotation or property that the mapping writes. Unlike an [Entry], it holds

@@ -82,7 +82,7 @@ func (p *pending) take(v View, s *Stamp, m *Message) error {
 		}
 	}
 	for key := range decoded.Annotations {
-		if name, ok := textFrom(key); ok && !ownsAnnotation(name) {
+		if name, ok := textFrom(key); ok && roleOf(name) == roleNone {
 			value := v.Annotation(name)
 			err = cmp.Or(err, checkSymbol(value.what, name), value.checkText())
 			m.Annotations = append(m.Annotations, value.entry(isJMSType(value.s.typ)))
@@ -110,45 +110,18 @@ func (p *pending) read(raw *RawMessage, s *Stamp, m *Message) error {
 		return err
 	}
 	for _, form := range delayOrder {
-		if n := own.delays[form].number(); n.isSet() {
+		if n := own[form.role()].number(); n.isSet() {
 			p.delays.form, p.delays.time = form, n
 			break
 		}
 	}
-	m.Body.Annotation = kindByte(own.kind.number())
+	m.Body.Annotation = kindByte(own[roleKind].number())
 	_, err := raw.readBody(&m.Body, keepData, decodeSection)
 	return err
 }
 
-// ownAnnotations holds the annotations that become fields of a Stamp or Message.
-type ownAnnotations struct {
-	kind               RawValue
-	to, toType         RawValue
-	replyTo, replyType RawValue
-	delays             [len(delayForms)]RawValue // by form, DelayProperty too
-}
-
-// named returns the place of an annotation, or nil if the mapping does not own it.
-func (a *ownAnnotations) named(name string) *RawValue {
-	switch name {
-	case AnnotationMessageKind:
-		return &a.kind
-	case AnnotationDestination:
-		return &a.to
-	case annotationToType:
-		return &a.toType
-	case AnnotationReplyTo:
-		return &a.replyTo
-	case annotationReplyType:
-		return &a.replyType
-	}
-	for _, form := range delayOrder {
-		if f := &delayForms[form]; f.name == name && !f.property {
-			return &a.delays[form]
-		}
-	}
-	return nil
-}
+// ownAnnotations holds the annotations that the mapping owns, and the delay in a property, by role.
+type ownAnnotations [int(roleDelay) + len(delayForms)]RawValue
 
 // readAnnotations divides the message annotations between own and m.
 func readAnnotations(raw *RawMessage, own *ownAnnotations, m *Message) error {
@@ -160,16 +133,16 @@ func readAnnotations(raw *RawMessage, own *ownAnnotations, m *Message) error {
 	outer, n := r.Map()
 	for ; n > 0 && r.Err() == nil; n-- {
 		key, encoded := r.Name(), r.Value()
-		switch place := own.named(string(key)); {
+		switch role := roleOf(string(key)); {
 		case key == nil: // not a symbol
-		case place == nil:
+		case role == roleNone:
 			v := rawValueOf("annotation", string(key), encoded)
 			if err := cmp.Or(checkSymbol(v.what, v.name), v.err); err != nil {
 				return err
 			}
 			m.Annotations = append(m.Annotations, v.entry(isJMSType(v.s.typ)))
-		case *place == nil:
-			*place = encoded
+		case own[role] == nil:
+			own[role] = encoded
 		}
 	}
 	r.Leave(outer)
@@ -194,13 +167,13 @@ func (p *pending) readFields(raw *RawMessage, text string, own *ownAnnotations, 
 			s.UserID, err = jmsxUserID(r.Binary())
 		case FieldTo:
 			if s.Address = r.text(); s.Address != "" {
-				s.Destination = s.Peer.destination(s.Address, annotatedKind(own.to, own.toType), fallback)
+				s.Destination = s.Peer.destination(s.Address, annotatedKind(own[roleTo], own[roleToType]), fallback)
 			}
 		case FieldSubject:
 			m.Type = Some(r.text())
 		case FieldReplyTo:
 			if address := r.text(); address != "" {
-				m.ReplyTo = s.Peer.destination(address, annotatedKind(own.replyTo, own.replyType), fallback)
+				m.ReplyTo = s.Peer.destination(address, annotatedKind(own[roleReplyTo], own[roleReplyType]), fallback)
 			}
 		case FieldCorrelationID:
 			m.CorrelationID = r.id()
@@ -254,8 +227,8 @@ func readProperties(raw *RawMessage, text string, own *ownAnnotations, s *Stamp,
 		name := r.text()
 		switch t := r.Next(); {
 		case s.Peer.Delay == DelayProperty && name == propertyScheduledDelay:
-			if delay := r.Value(); own.delays[DelayProperty] == nil {
-				own.delays[DelayProperty] = delay
+			if delay := r.Value(); own[DelayProperty.role()] == nil {
+				own[DelayProperty.role()] = delay
 			}
 		case !isPlainProperty(name, t):
 			v := rawValueOf("property", name, r.Value())
