@@ -24,7 +24,8 @@ func (r *Reader) walkData(code byte) {
 	case t == Array:
 		at := r.off
 		outer, n := r.enterData(code)
-		for constructor := r.constructor(n, at); n > 0 && r.err == nil; n-- {
+		constructor := r.constructor(n, at)
+		for n = min(n, r.Len()); n > 0 && r.err == nil; n-- { // only elements of zero width can be more
 			r.walkData(constructor[len(constructor)-1])
 		}
 		r.Leave(outer)
