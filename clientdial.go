@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/Azure/go-amqp"
@@ -73,10 +74,12 @@ type endpoint struct {
 func parseEndpoint(text string) (endpoint, error) {
 	u, err := url.Parse(text)
 	switch {
+	case strings.HasPrefix(text, "failover:"):
+		return endpoint{}, errors.New("want one URL, and the others in ClientOptions.Failover")
 	case err != nil || u.Hostname() == "" || u.Scheme != "amqp" && u.Scheme != "amqps":
 		return endpoint{}, errors.New("want amqp://[USER:PASSWORD@]HOST[:PORT] or amqps://, with user and password percent-encoded")
 	case len(u.Path) > 1 || u.RawQuery != "" || u.Fragment != "":
-		return endpoint{}, errors.New("has a path or query: percent-encode the password, and put a virtual host in ClientOptions.Conn.HostName")
+		return endpoint{}, errors.New("has a path or query: percent-encode the password, and set options in ClientOptions, such as ClientID or Conn.HostName for a virtual host")
 	}
 	e, port := endpoint{host: u.Hostname(), secure: u.Scheme == "amqps"}, "5672"
 	if e.secure {

@@ -27,6 +27,7 @@ func TestClientDialErrors(t *testing.T) {
 		"no host":           {url: "amqp://user:hunter2@", want: "want amqp://"},
 		"bad escape":        {url: "amqp://user:hunter2%@127.0.0.1", want: "percent-encoded"},
 		"slash in password": {url: "amqp://user:1/hunter2@127.0.0.1", want: "percent-encode"},
+		"list of Qpid JMS":  {url: "failover:(" + rigURL + ")", want: "ClientOptions.Failover"},
 		"query":             {url: rigURL + "?a=b", want: "path or query"},
 		"wrong password":    {url: "amqp://user:hunter22@127.0.0.1", want: "refused the credentials"},
 		"no password":       {url: "amqp://127.0.0.1", want: "refused the credentials"},

@@ -59,7 +59,7 @@ type encoder func(k *connection, dst []byte) ([]byte, error)
 // send sends a message. It tries another link or connection only while nothing of it has left.
 func (c *Client) send(ctx context.Context, to Destination, encode encoder) error {
 	if to.IsZero() || to.isDynamic() {
-		return notSent(to, invalid("destination", to.String(), "want one with a name"))
+		return ErrNotSent.mark(invalid("destination", to.String(), `want one with a name, such as Queue.Named("orders")`))
 	}
 	for newLink := false; ; {
 		k, err := c.connection(ctx)
