@@ -146,7 +146,7 @@ func readHeader(r *wire.Reader, h *Header) {
 // Each section includes its descriptor, and is nil if absent. The sections alias the parsed bytes,
 // clipped; without Rest they add up to the message. Methods decode values on demand, so a malformed
 // value is only an error of its method. The zero RawMessage is an empty message. Do not change the
-// fields. Concurrent reads are safe, but do not copy it while a selector evaluates one of its Views.
+// fields. Concurrent reads are safe.
 type RawMessage struct {
 	Header        Header // zero if there is no header section
 	HeaderSection []byte
@@ -159,9 +159,9 @@ type RawMessage struct {
 	Body                  []byte // the body sections and the footer; see [RawMessage.BodySections]
 
 	msg        []byte
-	first, end int     // offsets in msg of the fields of the properties
-	count      int     // number of these fields
-	mark       uintptr // set by selector.Cache.For, atomically
+	first, end int    // offsets in msg of the fields of the properties
+	count      int    // number of these fields
+	parses     uint64 // successful calls of Parse; see parseMark
 }
 
 // Parse splits msg into its sections. It reads each section before the body once, and never the
@@ -170,8 +170,9 @@ type RawMessage struct {
 // Errors are of type *[WireError], and leave m empty: a section before the body that is unknown,
 // duplicate, out of order [amqp 3.2] or truncated, a malformed header, or more than 13 properties.
 func (m *RawMessage) Parse(msg []byte) error {
+	parses := m.parses + 1
 	*m = RawMessage{}
-	m.msg, m.Rest = msg, msg[:len(msg):len(msg)]
+	m.parses, m.msg, m.Rest = parses, msg, msg[:len(msg):len(msg)]
 	r := wire.NewReader(msg)
 	in := SectionKind(0)
 	for before := in; r.Len() > 0; {
@@ -212,13 +213,27 @@ func (m *RawMessage) Parse(msg []byte) error {
 		in = 0
 	}
 	if err := r.Err(); err != nil {
-		*m = RawMessage{}
+		*m = RawMessage{parses: parses - 1}
 		if in == 0 {
 			return wireError("message", 0, err)
 		}
 		return wireError(in.String(), 0, err)
 	}
 	return nil
+}
+
+// A parseMark tells one result of Parse from the next, even in the same buffer, and from another
+// message that is assigned to the RawMessage.
+type parseMark struct {
+	parses uint64
+	start  *byte
+}
+
+func (m *RawMessage) parseMark() parseMark {
+	if m == nil || len(m.msg) == 0 {
+		return parseMark{}
+	}
+	return parseMark{m.parses, &m.msg[0]}
 }
 
 // orderError returns why a section cannot follow another.

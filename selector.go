@@ -163,7 +163,7 @@ func (s Selector) evaluate(v View) (selector.Truth, int) {
 		})
 	}
 	var scratch *[]byte
-	t, broken := s.parsed.expr.Eval(v.at.values.For(&v.raw.mark), func(n int) selector.Value {
+	t, broken := s.parsed.expr.Eval(v.cache(), func(n int) selector.Value {
 		switch name := &s.parsed.expr.Names()[n]; name.Field {
 		case selector.Property:
 			if v.raw.ApplicationProperties == nil {

@@ -74,3 +74,16 @@ func TestSelectorsReadLikeProperty(t *testing.T) {
 		require.True(t, parseSelector(t, row.selector).Matches(v), row.selector)
 	}
 }
+
+func TestSelectorFollowsNewParse(t *testing.T) {
+	s, msg := parseSelector(t, "n = 2"), encoded(t, `00 53 74 c1 06 02 a1 01 "n" 54 02`)
+	raw := parseRaw(t, msg)
+	v := Consumer{}.ViewRaw(raw, time.Time{})
+	for n := byte(2); n <= 5; n++ {
+		for range 3 {
+			require.Equal(t, n == 2, s.Matches(v), "n = %d", n)
+		}
+		msg[len(msg)-1]++
+		require.NoError(t, raw.Parse(msg))
+	}
+}

@@ -45,7 +45,7 @@ func (c Consumer) View(m *amqp.Message, received time.Time) View {
 // returned bytes alias the message. It also shows what go-amqp hides: absent fields, an amqp-value
 // null, and values that go-amqp cannot decode.
 func (c Consumer) ViewRaw(m *RawMessage, received time.Time) View {
-	return View{raw: m, at: &reception{peer: c.Peer, destination: c.Destination, nodeDefault: c.NodeDefault, received: received}}
+	return View{raw: m, at: &reception{peer: c.Peer, destination: c.Destination, nodeDefault: c.NodeDefault, received: received, valuesOf: m.parseMark()}}
 }
 
 // A reception holds what a View knows besides the message. It is a pointer in View to keep copies
@@ -56,6 +56,7 @@ type reception struct {
 	nodeDefault DeliveryMode
 	received    time.Time
 	values      selector.Cache // of an encoded message, for selectors
+	valuesOf    parseMark
 }
 
 // A View is a received message as JMS reads it, from [Consumer.View] or [Consumer.ViewRaw].
@@ -90,6 +91,15 @@ func (v View) from() *reception {
 		return &reception{}
 	}
 	return v.at
+}
+
+// cache returns the values that selectors have read of an encoded message, or nil if the RawMessage
+// now holds another message.
+func (v View) cache() *selector.Cache {
+	if v.at.valuesOf != v.raw.parseMark() {
+		return nil
+	}
+	return &v.at.values
 }
 
 // Annotation returns a message annotation, such as x-opt-sequence-number; see [Value.Exists] for

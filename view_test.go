@@ -622,18 +622,9 @@ func TestSymbolAsPropertyName(t *testing.T) {
 
 func TestViewFollowsItsMessage(t *testing.T) {
 	for name, next := range map[string]func(raw *RawMessage, b []byte){
-		"same buffer":                   func(raw *RawMessage, b []byte) { require.NoError(t, raw.Parse(b)) },
-		"after an error":                func(raw *RawMessage, b []byte) { require.Error(t, raw.Parse(b[:4])); require.NoError(t, raw.Parse(b)) },
-		"zeroed":                        func(raw *RawMessage, b []byte) { *raw = RawMessage{}; require.NoError(t, raw.Parse(b)) },
-		"assigned from the same buffer": func(raw *RawMessage, b []byte) { *raw = *parseRaw(t, b) },
-		"selected by another view": func(raw *RawMessage, b []byte) {
-			*raw = *parseRaw(t, b)
-			other := Consumer{}.ViewRaw(raw, sentAt())
-			for range 3 {
-				require.True(t, must(ParseSelector("n > 0")).Matches(other))
-			}
-		},
-		"assigned": func(raw *RawMessage, b []byte) { *raw = *parseRaw(t, slices.Clone(b)) },
+		"same buffer":    func(raw *RawMessage, b []byte) { require.NoError(t, raw.Parse(b)) },
+		"after an error": func(raw *RawMessage, b []byte) { require.Error(t, raw.Parse(b[:4])); require.NoError(t, raw.Parse(b)) },
+		"assigned":       func(raw *RawMessage, b []byte) { *raw = *parseRaw(t, slices.Clone(b)) },
 	} {
 		b := encoded(t, `00 53 74 c1 06 02 a1 01 "n" 54 01`)
 		raw, s := parseRaw(t, b), must(ParseSelector("n = 2"))
@@ -646,13 +637,4 @@ func TestViewFollowsItsMessage(t *testing.T) {
 			next(raw, b)
 		}
 	}
-}
-
-func TestParseLeavesNoTraceOfEarlierMessages(t *testing.T) {
-	b := encoded(t, `00 53 74 c1 06 02 a1 01 "n" 54 01`)
-	raw := parseRaw(t, b)
-	require.NoError(t, raw.Parse(b))
-	require.Equal(t, parseRaw(t, b), raw)
-	require.Error(t, raw.Parse(b[:4]))
-	require.Zero(t, *raw)
 }

@@ -2,43 +2,22 @@ package selector
 
 import (
 	"math/bits"
-	"math/rand/v2"
 	"sync/atomic"
 )
 
 // A Cache holds the application properties and the JMSType that selectors needed of one encoded
-// message, for other selectors. It has room for six; others are read each time. The zero Cache is
-// empty. It is safe for concurrent use.
+// message, for other selectors. It has room for six; others are read each time. The first evaluation
+// adds nothing, because it is often the only one. The zero Cache is empty. It is safe for concurrent
+// use.
 type Cache struct {
-	mark    atomic.Uintptr // 0, usedOnce, or the mark of its message
-	state   atomic.Uint32  // number of entries, and busy
-	entries [6]entry       // do not change after they are counted
+	state   atomic.Uint32 // number of entries, and flags
+	entries [6]entry      // do not change after they are counted
 }
 
 const (
-	usedOnce = 1
-	busy     = 1 << 31 // an evaluation adds entries
+	used = 1 << 30 // by the first evaluation
+	busy = 1 << 31 // an evaluation adds entries
 )
-
-// For returns c for an evaluation of a message, or nil if c belongs to another one. The first call
-// also returns nil, because it is often the only one.
-//
-// mark is a word of the message that is 0 after each parse. The second call makes it random: neither
-// a count of parses nor an address tells messages apart, as a caller can reset one and reuse the other.
-func (c *Cache) For(mark *uintptr) *Cache {
-	switch c.mark.Load() {
-	case 0:
-		c.mark.CompareAndSwap(0, usedOnce)
-		return nil
-	case usedOnce:
-		atomic.CompareAndSwapUintptr(mark, 0, uintptr(rand.Uint()|2))
-		c.mark.CompareAndSwap(usedOnce, atomic.LoadUintptr(mark))
-	}
-	if c.mark.Load() != atomic.LoadUintptr(mark) {
-		return nil
-	}
-	return c
-}
 
 type entry struct {
 	*Name
@@ -50,7 +29,7 @@ func (c *Cache) len() uint32 {
 	if c == nil {
 		return 0
 	}
-	return c.state.Load() &^ busy
+	return c.state.Load() &^ (used | busy)
 }
 
 // find returns the entry with a key among the first n, or nil.
@@ -65,21 +44,26 @@ func (c *Cache) find(key uint64, n uint32) *entry {
 
 // add adds the values that an evaluation has found. If another one is adding some, it does nothing.
 func (c *Cache) add(names []Name, values []Value) {
-	const full = uint32(len(c.entries))
-	old := c.state.Load()
-	if old >= full || !c.state.CompareAndSwap(old, old|busy) {
+	const full = used + uint32(len(c.entries))
+	state := c.state.Load()
+	if state == 0 {
+		c.state.CompareAndSwap(0, used)
 		return
 	}
+	if state >= full || !c.state.CompareAndSwap(state, state|busy) {
+		return
+	}
+	old := state - used
 	n := old
 	for i := range names {
 		name, v := &names[i], &values[i]
-		if n < full && v.kind > Broken && (name.Field == Property || name.Field == JMSType) && c.find(name.key, old) == nil {
+		if used+n < full && v.kind > Broken && (name.Field == Property || name.Field == JMSType) && c.find(name.key, old) == nil {
 			e := &c.entries[n]
 			e.Name, e.Value = name, *v
 			n++
 		}
 	}
-	c.state.Store(n)
+	c.state.Store(used + n)
 }
 
 // longName is set in the key of a name of more than seven bytes. Only such names can share a key.
