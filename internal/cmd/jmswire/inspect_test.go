@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// everything is a hand-written message with all sections, one per line.
+// everything is a constructed message with all sections, one per line.
 const everything = `
 0053 70 c0 0c 05 41 5009 70 0000ea60 42 5203        ; header
 0053 71 c1 05 02 a3 01 64 43                        ; delivery-annotations

@@ -319,7 +319,7 @@ func sentKeys() []string {
 		"JMSDestination", "JMSReplyTo", "special.JMSXGroupID", "special.JMSXGroupSeq", "special.JMSXUserID", "special.JMS_AMQP_REPLY_TO_GROUP_ID"}
 }
 
-// inspect shows the fields of encoders' and hand-written messages that the fixtures have.
+// inspect shows the fields of encoders' and constructed messages that the fixtures have.
 func TestFieldsOfRecordings(t *testing.T) {
 	for set, keys := range map[string][]golden.Key{"encoders": golden.EncoderKeys(), "hand": golden.HandKeys()} {
 		compared := 0
@@ -354,7 +354,7 @@ func TestFieldsOfRecordings(t *testing.T) {
 	}
 }
 
-// refused reports whether inspect omits a part of a hand-written message.
+// refused reports whether inspect omits a part of a constructed message.
 func refused(c golden.Case) bool {
 	return slices.Contains([]string{"header", "message", "body"}, c.Text("error"))
 }
