@@ -129,7 +129,7 @@ func (c *Client) Reply(ctx context.Context, request View, m *Message) error {
 	reply := *m
 	reply.CorrelationID, reply.GroupID = cmp.Or(m.CorrelationID, a.CorrelationID), cmp.Or(m.GroupID, a.GroupID)
 	p := Producer{Destination: a.Destination, Mode: request.DeliveryMode(), Priority: Some(uint8(request.Priority()))}
-	if _, err = c.sendMessage(ctx, p, &reply); err == nil || !isGone(err, a.Destination) {
+	if _, err = c.sendMessage(ctx, p, &reply); err == nil || !c.isGone(err, a.Destination) {
 		return err
 	}
 	c.log.WarnContext(ctx, "amqpjms: reply dropped, the requester has left", "error", err)
@@ -138,9 +138,9 @@ func (c *Client) Reply(ctx context.Context, request View, m *Message) error {
 
 // isGone reports whether a send failed because its destination does not exist.
 // ActiveMQ Classic has no condition for that: its description is just the name of the destination.
-func isGone(err error, to Destination) bool {
+func (c *Client) isGone(err error, to Destination) bool {
 	var remote *amqp.Error
-	return errors.Is(err, ErrReleased) || isCondition(err, amqp.ErrCondNotFound, amqp.ErrCondResourceDeleted) ||
+	return c.isUnroutable(err) || isCondition(err, amqp.ErrCondNotFound, amqp.ErrCondResourceDeleted) ||
 		errors.As(err, &remote) && remote.Description == cmp.Or(to.Address, to.Name)
 }
 

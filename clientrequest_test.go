@@ -147,18 +147,21 @@ func TestClientReplyNeedsReplyTo(t *testing.T) {
 
 func TestClientReplyToRequesterThatLeft(t *testing.T) {
 	type row struct {
+		peer   Peer
 		refuse string
 		state  []byte
 		want   error
 	}
 	withRigs(t, map[string]row{
-		"link refused": {refuse: "amqp:not-found"},
-		"released":     {state: amqptest.Released()},
-		"deleted":      {state: amqptest.RejectedWith("amqp:resource-deleted")},
-		"only full":    {state: amqptest.RejectedWith("amqp:resource-limit-exceeded"), want: ErrNotAccepted},
+		"link refused":  {refuse: "amqp:not-found"},
+		"unroutable":    {peer: RabbitMQ(), state: amqptest.Released()},
+		"only released": {state: amqptest.Released(), want: ErrReleased},
+		"deleted":       {state: amqptest.RejectedWith("amqp:resource-deleted")},
+		"only full":     {state: amqptest.RejectedWith("amqp:resource-limit-exceeded"), want: ErrNotAccepted},
 	}, func(t *testing.T, g *rig, row row) {
 		g.answer("replies", amqptest.Answer{Refuse: row.refuse})
 		g.broker.Outcome = func(string, []byte) []byte { return row.state }
+		g.options.Peer = row.peer
 		g.dial()
 		require.ErrorIs(t, g.echo(t.Context(), requestWithHeader(amqp.MessageHeader{})), row.want)
 		require.Equal(t, row.want == nil, strings.Contains(g.logs.String(), "the requester has left"))

@@ -36,12 +36,17 @@ func (c *Client) sendMessage(ctx context.Context, p Producer, m *Message) (s Sta
 }
 
 // published returns the result of a send as in JMS, where a topic needs no subscribers.
-// RabbitMQ releases a message that no queue takes; from other peers a release means a failure.
 func (c *Client) published(to Destination, err error) error {
-	if to.Kind.IsTopic() && errors.Is(err, ErrReleased) && c.last().peer.isRabbitMQ() {
+	if to.Kind.IsTopic() && c.isUnroutable(err) {
 		return nil
 	}
 	return err
+}
+
+// isUnroutable reports whether no queue took a message. RabbitMQ then releases it; from other peers a
+// release means a failure.
+func (c *Client) isUnroutable(err error) bool {
+	return errors.Is(err, ErrReleased) && c.last().peer.isRabbitMQ()
 }
 
 // Forward sends a received message to a destination by the rules of [Forwarder.Append]. It keeps its
