@@ -116,45 +116,13 @@ func (v RawValue) scalar() (s scalar, err error) {
 
 // read reads a value of any type into s, which must be zero.
 func (s *scalar) read(r *wire.Reader) {
-	switch s.typ = r.Next(); s.typ {
-	case wire.Boolean:
-		s.bits = bit(r.Boolean())
-	case wire.Byte:
-		s.bits = uint64(r.Byte())
-	case wire.Short:
-		s.bits = uint64(r.Short())
-	case wire.Int:
-		s.bits = uint64(r.Int())
-	case wire.Long:
-		s.bits = uint64(r.Long())
-	case wire.Ubyte:
-		s.bits = uint64(r.Ubyte())
-	case wire.Ushort:
-		s.bits = uint64(r.Ushort())
-	case wire.Uint:
-		s.bits = uint64(r.Uint())
-	case wire.Ulong:
-		s.bits = r.Ulong()
-	case wire.Float:
-		s.bits = math.Float64bits(float64(r.Float()))
-	case wire.Double:
-		s.bits = math.Float64bits(r.Double())
-	case wire.Char:
-		s.bits = uint64(r.Char())
-	case wire.Timestamp:
-		s.bits = uint64(r.Timestamp())
+	switch s.typ, s.bits, s.data = r.Scalar(); s.typ {
 	case wire.UUID:
-		*s = uuidScalar(r.UUID())
-	case wire.String:
-		s.data = r.String()
-	case wire.Symbol:
-		s.data = r.Symbol()
-	case wire.Binary:
-		s.data = r.Binary()
-	case wire.Array:
-		s.data = r.Ubytes()
-	default:
-		r.Skip()
+		if s.data != nil {
+			*s = uuidScalar([16]byte(s.data))
+		}
+	case wire.Decimal32, wire.Decimal64, wire.Decimal128:
+		s.data = nil
 	}
 }
 
@@ -203,20 +171,7 @@ func (s *scalar) integer() (n int64, bits int) {
 }
 
 // number returns the scalar as a number.
-func (s *scalar) number() number {
-	switch s.typ {
-	case wire.None, wire.Null:
-		return number{}
-	case wire.Timestamp:
-		return number{kind: numberTimestamp, n: int64(s.bits)}
-	case wire.Ulong:
-		return unsignedNumber(s.bits)
-	}
-	if n, bits := s.integer(); bits > 0 {
-		return number{kind: numberInteger, n: n}
-	}
-	return number{kind: numberOther, value: s.typ.String()}
-}
+func (s *scalar) number() number { return numberOf(s.typ, s.bits) }
 
 // value returns the scalar as go-amqp decodes it.
 func (s *scalar) value() any {

@@ -467,10 +467,8 @@ func (v RawValue) ID() (id ID, err error) {
 // readID reads an id [amqp 3.2.11 to 3.2.14]. A symbol reads as a string, as in other fields.
 func readID(r *wire.Reader) ID {
 	switch t := r.Next(); t {
-	case wire.String:
-		return ID{kind: idString, text: string(r.String())}
-	case wire.Symbol:
-		return ID{kind: idString, text: string(r.Symbol())}
+	case wire.String, wire.Symbol:
+		return ID{kind: idString, text: string(r.Text())}
 	case wire.Ulong:
 		return ulongID(r.Ulong())
 	case wire.UUID:
@@ -526,10 +524,8 @@ func (m *RawMessage) appendID(b []byte, field PropertiesField, as idField) ([]by
 	var r wire.Reader
 	if m.seek(&r, field) {
 		switch t := r.Next(); t {
-		case wire.String:
-			b = appendStringID(b, r.String(), as)
-		case wire.Symbol:
-			b = appendStringID(b, r.Symbol(), as)
+		case wire.String, wire.Symbol:
+			b = appendStringID(b, r.Text(), as)
 		case wire.Ulong:
 			b = appendUlongID(b, r.Ulong())
 		case wire.UUID:

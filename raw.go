@@ -603,51 +603,35 @@ func (v RawValue) isNull() bool {
 
 // Int returns an integer of any of the eight types, if it fits an int64.
 func (v RawValue) Int() (int64, bool) {
-	if len(v) == 0 { // avoids the cost of an error
-		return 0, false
-	}
-	r := wire.NewReader(v)
-	n := readNumber(&r)
-	return whole(&r, n.n, n.kind == numberInteger)
-}
-
-// Timestamp returns a timestamp in milliseconds since 1970-01-01 UTC.
-func (v RawValue) Timestamp() (int64, bool) {
-	r := wire.NewReader(v)
-	if r.Next() != wire.Timestamp {
-		return 0, false
-	}
-	return whole(&r, r.Timestamp(), true)
-}
-
-// Bool returns a boolean.
-func (v RawValue) Bool() (value, ok bool) {
-	r := wire.NewReader(v)
-	if r.Next() != wire.Boolean {
-		return false, false
-	}
-	return whole(&r, r.Boolean(), true)
-}
-
-// Float returns a float or a double.
-func (v RawValue) Float() (float64, bool) {
-	r := wire.NewReader(v)
-	switch r.Next() {
-	case wire.Float:
-		return whole(&r, float64(r.Float()), true)
-	case wire.Double:
-		return whole(&r, r.Double(), true)
+	t := v.typ()
+	if bits, _, ok := v.readIf(t.IsInteger()); ok && numberOf(t, bits).kind == numberInteger {
+		return int64(bits), true
 	}
 	return 0, false
 }
 
+// Timestamp returns a timestamp in milliseconds since 1970-01-01 UTC.
+func (v RawValue) Timestamp() (int64, bool) {
+	bits, _, ok := v.readIf(v.typ() == wire.Timestamp)
+	return int64(bits), ok
+}
+
+// Bool returns a boolean.
+func (v RawValue) Bool() (value, ok bool) {
+	bits, _, ok := v.readIf(v.typ() == wire.Boolean)
+	return bits != 0, ok
+}
+
+// Float returns a float or a double.
+func (v RawValue) Float() (float64, bool) {
+	bits, _, ok := v.readIf(v.typ() == wire.Float || v.typ() == wire.Double)
+	return math.Float64frombits(bits), ok
+}
+
 // Bytes returns a binary. It aliases v, clipped.
 func (v RawValue) Bytes() ([]byte, bool) {
-	r := wire.NewReader(v)
-	if r.Next() != wire.Binary {
-		return nil, false
-	}
-	return whole(&r, r.Binary(), true)
+	_, data, ok := v.readIf(v.typ() == wire.Binary)
+	return data, ok
 }
 
 // Text returns a copy of a string or symbol.
@@ -658,24 +642,18 @@ func (v RawValue) Text() (string, bool) {
 
 // text returns a value of type t, string or symbol.
 func (v RawValue) text(t wire.Type) ([]byte, bool) {
-	r := wire.NewReader(v)
-	switch {
-	case r.Next() != t:
-	case t == wire.String:
-		return whole(&r, r.String(), true)
-	case t == wire.Symbol:
-		return whole(&r, r.Symbol(), true)
-	}
-	return nil, false
+	_, data, ok := v.readIf(v.typ() == t && (t == wire.String || t == wire.Symbol))
+	return data, ok
 }
 
-// whole returns a value that r has read, and false on error and for trailing data.
-func whole[T any](r *wire.Reader, value T, ok bool) (T, bool) {
-	if !ok || r.Err() != nil || r.Len() > 0 {
-		var none T
-		return none, false
+// readIf reads a scalar if its type is wanted. It also returns false on error and for trailing data.
+func (v RawValue) readIf(wanted bool) (bits uint64, data []byte, ok bool) {
+	if r := wire.NewReader(v); wanted {
+		if _, bits, data = r.Scalar(); r.Err() == nil && r.Len() == 0 {
+			return bits, data, true
+		}
 	}
-	return value, true
+	return 0, nil, false
 }
 
 // A number is a value used as an integer or timestamp. The zero number is no value.
@@ -708,42 +686,31 @@ func (v RawValue) number() number {
 
 // readNumber reads any value as a number.
 func readNumber(r *wire.Reader) number {
-	switch t := r.Next(); t {
-	case wire.Null:
+	t, bits := r.Next(), uint64(0)
+	if t.IsInteger() || t == wire.Timestamp {
+		_, bits, _ = r.Scalar()
+	} else {
 		r.Skip()
-		return number{}
-	case wire.Timestamp:
-		return number{kind: numberTimestamp, n: r.Timestamp()}
-	case wire.Long:
-		return signedNumber(r.Long())
-	case wire.Int:
-		return signedNumber(int64(r.Int()))
-	case wire.Short:
-		return signedNumber(int64(r.Short()))
-	case wire.Byte:
-		return signedNumber(int64(r.Byte()))
-	case wire.Ulong:
-		return unsignedNumber(r.Ulong())
-	case wire.Uint:
-		return unsignedNumber(uint64(r.Uint()))
-	case wire.Ushort:
-		return unsignedNumber(uint64(r.Ushort()))
-	case wire.Ubyte:
-		return unsignedNumber(uint64(r.Ubyte()))
-	default:
-		r.Skip()
-		return number{kind: numberOther, value: t.String()}
 	}
+	return numberOf(t, bits)
+}
+
+// numberOf returns the number for the type and bits of a scalar.
+func numberOf(t wire.Type, bits uint64) number {
+	switch {
+	case t == wire.Ulong && bits > math.MaxInt64:
+		return number{kind: numberTooLarge, n: int64(bits)}
+	case t.IsInteger():
+		return signedNumber(int64(bits))
+	case t == wire.Timestamp:
+		return number{kind: numberTimestamp, n: int64(bits)}
+	case t == wire.None || t == wire.Null:
+		return number{}
+	}
+	return number{kind: numberOther, value: t.String()}
 }
 
 func signedNumber(n int64) number { return number{kind: numberInteger, n: n} }
-
-func unsignedNumber(n uint64) number {
-	if n > math.MaxInt64 {
-		return number{kind: numberTooLarge, n: int64(n)}
-	}
-	return signedNumber(int64(n))
-}
 
 // wrong returns an error for a number of a wrong type or value.
 func (n number) wrong(what, why string) error {

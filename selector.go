@@ -2,7 +2,6 @@ package amqpjms
 
 import (
 	"errors"
-	"math"
 	"strings"
 	"sync"
 
@@ -120,28 +119,7 @@ func selectorValue(v Value) (selector.Value, error) {
 		}
 		return selector.OfString(v.s.string()), nil
 	}
-	return selectorScalar(&v.s), nil
-}
-
-// selectorScalar converts a scalar that is not text.
-func selectorScalar(s *scalar) selector.Value {
-	switch s.typ {
-	case wire.Null:
-		return selector.OfNull()
-	case wire.Boolean:
-		return selector.OfBool(s.bits != 0)
-	case wire.Byte, wire.Short, wire.Int, wire.Ubyte, wire.Ushort:
-		return selector.OfInt(int32(s.bits))
-	case wire.Long, wire.Uint, wire.Timestamp:
-		return selector.OfLong(int64(s.bits))
-	case wire.Ulong:
-		return selector.OfUlong(s.bits)
-	case wire.Float:
-		return selector.OfFloat(float32(math.Float64frombits(s.bits)))
-	case wire.Double:
-		return selector.OfDouble(math.Float64frombits(s.bits))
-	}
-	return selector.OfOther()
+	return selector.Of(v.s.typ, v.s.bits, nil), nil
 }
 
 // evaluate returns the value of the condition, and the index of a name that cannot be read, or -1.
@@ -225,7 +203,7 @@ func (m *RawMessage) selectorID(field selector.Field, scratch *[]byte) selector.
 		}
 		return selector.OfNull()
 	case r.Next() == wire.String:
-		b := r.String()
+		b := r.Text()
 		if m.checkField(&r, in) != nil {
 			return selector.OfBroken()
 		}
@@ -259,5 +237,5 @@ func (v View) selectorField(name *selector.Name) selector.Value {
 	case s.typ == wire.None:
 		return selector.OfNull()
 	}
-	return selectorScalar(&s)
+	return selector.Of(s.typ, s.bits, nil)
 }

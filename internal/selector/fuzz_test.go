@@ -4,6 +4,8 @@ import (
 	"errors"
 	"testing"
 	"time"
+
+	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
 // For any text and properties, nothing panics, errors are within the text, and evaluation is fast.
@@ -52,7 +54,7 @@ func FuzzSelector(f *testing.F) {
 				t.Fatalf("%q: %v, %d; with a cache: %v, %d", e.Text(), fresh, brokenFresh, got, broken)
 			}
 		}
-		for _, v := range []Value{OfInt(1), OfDouble(0.5), OfString("a"), OfNull(), OfOther(), OfBool(true)} {
+		for _, v := range []Value{OfInt(1), OfDouble(0.5), OfString("a"), OfNull(), Of(wire.List, 0, nil), OfBool(true)} {
 			a, _ := e.evalNames(func(Name) Value { return v })
 			b, _ := again.evalNames(func(Name) Value { return v })
 			if a != b {

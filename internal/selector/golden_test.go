@@ -37,9 +37,9 @@ func valueOf(t testing.TB, v golden.Value) Value {
 	case uint64:
 		switch v.Type {
 		case "uint", "ulong":
-			return OfUlong(x)
+			return Of(wire.Ulong, x, nil)
 		case "char":
-			return OfChar(rune(x))
+			return Of(wire.Char, uint64(rune(x)), nil)
 		}
 		return OfInt(int32(x))
 	case float32:
@@ -49,10 +49,10 @@ func valueOf(t testing.TB, v golden.Value) Value {
 	case string:
 		return OfString(x)
 	case [16]byte:
-		return OfUUID(x[:])
+		return Of(wire.UUID, 0, x[:])
 	}
 	require.Contains(t, []string{"binary", "decimal64"}, v.Type)
-	return OfOther()
+	return Of(wire.List, 0, nil)
 }
 
 // fieldValue returns the value of a JMS field in a fixture. The node's default is NON_PERSISTENT.

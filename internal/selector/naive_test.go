@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/amqpjms/amqpjms/internal/testsize"
+	"github.com/amqpjms/amqpjms/internal/wire"
 	"github.com/stretchr/testify/require"
 )
 
@@ -367,14 +368,14 @@ func ofAny(v any) Value {
 	case string:
 		if utf8.RuneCountInString(v) == 1 {
 			r, _ := utf8.DecodeRuneInString(v)
-			return OfChar(r)
+			return Of(wire.Char, uint64(r), nil)
 		}
 		if len(v)%2 == 0 {
 			return OfText([]byte(v))
 		}
 		return OfString(v)
 	}
-	return OfOther()
+	return Of(wire.List, 0, nil)
 }
 
 // The evaluator agrees with the naive one on generated expressions. So does the printed selector,

@@ -2,8 +2,6 @@ package selector
 
 import (
 	"encoding/binary"
-	"math"
-	"unicode/utf8"
 
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
@@ -38,7 +36,6 @@ func (e *Expr) findProperties() {
 
 // Format codes of values read without a [wire.Reader].
 const (
-	codeTrue = 0x41
 	codeStr8 = 0xa1
 	codeMap8 = 0xc1
 )
@@ -47,9 +44,7 @@ const (
 // with the last of them. The first of duplicate names counts. A missing name is null, or Broken if
 // the map is malformed before it.
 //
-// It decodes the usual keys and values itself. With a [wire.Reader] alone, parsing a message and
-// matching it with the selectors of BenchmarkSelectors takes 1.2 to 1.8 times as long.
-// TestEvaluateAgreesWithProperty keeps the two decoders equal.
+// It finds the usual keys itself, which is faster than with a [wire.Reader].
 func (f *frame) readProperties(b []byte) {
 	var r wire.Reader
 	at, pairs := 3, 0
@@ -168,93 +163,14 @@ func (f *frame) key(r *wire.Reader) int32 {
 	return unknownName
 }
 
-// read reads the AMQP value at an offset of b into v, which must be zero, and returns its end. A
-// malformed value is Broken. If its end is unknown, r has an error.
+// read reads the AMQP value at an offset of b, and returns its end. A malformed value is Broken. If
+// its end is unknown, r has an error.
 func read(v *Value, r *wire.Reader, b []byte, at int) int {
-	if at+1 < len(b) && b[at] == codeStr8 {
-		if end := at + 2 + int(b[at+1]); end <= len(b) {
-			t := b[at+2 : end]
-			if v.kind, v.str = String, stringOf(t); !wire.IsASCII(t) && !utf8.Valid(t) {
-				*v = OfBroken()
-			}
-			return end
-		}
-	}
-	if at < len(b) {
-		size, fixed := wire.FixedSize(b[at])
-		if end := at + 1 + int(size); fixed && size <= 8 && end <= len(b) {
-			v.fixed(b[at], b[at+1:end])
-			return end
-		}
-	}
 	r.Reset(b, at)
-	switch r.Next() {
-	case wire.String:
-		v.kind, v.str = String, stringOf(r.String())
-	case wire.Symbol:
-		v.kind, v.str = String, stringOf(r.Symbol())
-	case wire.UUID:
-		if u := r.Value(); u != nil {
-			v.kind, v.str = UUID, stringOf(u[1:]) // without its format code
-		}
-	case wire.Array:
-		r.Ubytes()
-		v.kind = Other
-	default:
-		r.Skip()
-		v.kind = Other
-	}
-	if r.Err() != nil {
+	if *v = Of(r.Scalar()); r.Err() != nil {
 		r.Reset(b, at)
 		r.Skip()
 		*v = OfBroken()
 	}
 	return r.Offset()
-}
-
-// fixed sets v to the value of a format code and at most eight bytes.
-func (v *Value) fixed(code byte, data []byte) {
-	switch len(data) {
-	case 1:
-		v.num = uint64(data[0])
-	case 2:
-		v.num = uint64(binary.BigEndian.Uint16(data))
-	case 4:
-		v.num = uint64(binary.BigEndian.Uint32(data))
-	case 8:
-		v.num = binary.BigEndian.Uint64(data)
-	}
-	unused := 64 - 8*len(data)
-	signed := uint64(int64(v.num<<unused) >> unused)
-	switch wire.TypeOf(code) {
-	case wire.Null:
-		v.kind = Null
-	case wire.Boolean:
-		v.kind = Boolean
-		if code == codeTrue {
-			v.num = 1
-		} else if v.num > 1 {
-			v.kind = Broken
-		}
-	case wire.Byte, wire.Short, wire.Int:
-		v.kind, v.num = Int, signed
-	case wire.Long, wire.Timestamp:
-		v.kind, v.num = Long, signed
-	case wire.Ubyte, wire.Ushort:
-		v.kind = Int
-	case wire.Uint:
-		v.kind = Long
-	case wire.Ulong:
-		*v = OfUlong(v.num)
-	case wire.Float:
-		*v = OfFloat(math.Float32frombits(uint32(v.num)))
-	case wire.Double:
-		v.kind = Double
-	case wire.Char:
-		if v.kind = Char; !utf8.ValidRune(rune(v.num)) {
-			v.kind = Broken
-		}
-	default:
-		v.kind = Other
-	}
 }

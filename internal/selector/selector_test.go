@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/amqpjms/amqpjms/internal/wire"
 	"github.com/stretchr/testify/require"
 )
 
@@ -290,8 +291,8 @@ func TestTexts(t *testing.T) {
 		{OfString(""), ""},
 		{OfText([]byte{}), ""},
 		{OfText(nil), ""},
-		{OfChar('ö'), "ö"},
-		{OfUUID(uuid), "0f1e2d3c-4b5a-6978-8796-a5b4c3d2e1f0"},
+		{Of(wire.Char, uint64('ö'), nil), "ö"},
+		{Of(wire.UUID, 0, uuid), "0f1e2d3c-4b5a-6978-8796-a5b4c3d2e1f0"},
 	} {
 		for _, s := range []string{"a = 'X'", "'X' = a", "NOT (a <> 'X')", "a = b", "b = a", "a LIKE 'X'", "a LIKE '%X'",
 			"a LIKE 'X%'", "a IN ('X')", "a IN ('1', '2', '3', '4', '5', 'X')", "a NOT IN ('1')", "a NOT LIKE 'x_'", "a IS NOT NULL", "NOT a"} {
@@ -307,10 +308,8 @@ func TestTexts(t *testing.T) {
 			}
 		}
 	}
-	require.Equal(t, Broken, OfUUID(uuid[:15]).Kind())
-	require.Equal(t, Null, Value{}.Kind())
-	require.Equal(t, Long, OfUlong(1<<63-1).Kind())
-	require.Equal(t, Other, OfUlong(1<<63).Kind())
+	require.Equal(t, Long, Of(wire.Ulong, 1<<63-1, nil).kind)
+	require.Equal(t, Other, Of(wire.Ulong, 1<<63, nil).kind)
 }
 
 // Values need not be valid UTF-8.

@@ -4,6 +4,8 @@ import (
 	"math"
 	"unicode/utf8"
 	"unsafe"
+
+	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
 // A Kind is the type of a [Value].
@@ -33,9 +35,8 @@ type Value struct {
 	str  string // of String, or the 16 bytes of UUID
 }
 
-// OfNull, OfOther and OfBroken return values without content.
+// OfNull and OfBroken return values without content.
 func OfNull() Value   { return Value{kind: Null} }
-func OfOther() Value  { return Value{kind: Other} }
 func OfBroken() Value { return Value{kind: Broken} }
 
 // OfProperties returns all application properties, an encoded map.
@@ -55,12 +56,22 @@ func OfInt(n int32) Value { return Value{kind: Int, num: uint64(n)} }
 // OfLong returns a long.
 func OfLong(n int64) Value { return Value{kind: Long, num: uint64(n)} }
 
-// OfUlong returns a long, or Other from 2^63.
-func OfUlong(n uint64) Value {
-	if n > math.MaxInt64 {
-		return OfOther()
+// Of returns an AMQP value from the results of [wire.Reader.Scalar], without copying data.
+func Of(t wire.Type, bits uint64, data []byte) Value {
+	v := Value{Other, bits, stringOf(data)}
+	if int(t) < len(kinds) && (t != wire.Ulong || bits <= math.MaxInt64) {
+		v.kind = kinds[t]
 	}
-	return OfLong(int64(n))
+	return v
+}
+
+// kinds has the Kind of each AMQP type that holds no other values.
+var kinds = [...]Kind{
+	wire.Null: Null, wire.Boolean: Boolean, wire.Float: Float, wire.Double: Double,
+	wire.Byte: Int, wire.Short: Int, wire.Int: Int, wire.Ubyte: Int, wire.Ushort: Int,
+	wire.Long: Long, wire.Uint: Long, wire.Ulong: Long, wire.Timestamp: Long,
+	wire.String: String, wire.Symbol: String, wire.Char: Char, wire.UUID: UUID,
+	wire.None: Other, wire.Binary: Other, wire.Decimal32: Other, wire.Decimal64: Other, wire.Decimal128: Other,
 }
 
 // OfFloat returns a float.
@@ -79,25 +90,6 @@ func OfText(b []byte) Value { return Value{kind: String, str: stringOf(b)} }
 // not be written to.
 func stringOf(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 func bytesOf(s string) []byte  { return unsafe.Slice(unsafe.StringData(s), len(s)) }
-
-// OfChar returns a string of one character.
-func OfChar(r rune) Value { return Value{kind: Char, num: uint64(r)} }
-
-// OfUUID returns a uuid of 16 bytes, and Broken for any other length.
-func OfUUID(b []byte) Value {
-	if len(b) != 16 {
-		return OfBroken()
-	}
-	return Value{kind: UUID, str: stringOf(b)}
-}
-
-// Kind returns the type of v.
-func (v Value) Kind() Kind {
-	if v.kind == unset {
-		return Null
-	}
-	return v.kind
-}
 
 func (v *Value) long() int64      { return int64(v.num) }
 func (v *Value) float64() float64 { return math.Float64frombits(v.num) }

@@ -7,7 +7,6 @@ import (
 	"io"
 	"math"
 	"slices"
-	"unicode/utf8"
 )
 
 // MaxDepth is the maximum nesting of lists, maps and arrays, including the descriptors of an
@@ -100,7 +99,7 @@ func trailing(n int) error {
 // Next returns the type of the next value without reading it, or None if there is none or its
 // format code is undefined.
 func (r *Reader) Next() Type {
-	if r.off < len(r.b) {
+	if uint(r.off) < uint(len(r.b)) {
 		return typeOf(r.b[r.off])
 	}
 	return None
@@ -162,27 +161,10 @@ func (r *Reader) take1() uint8 {
 	return 0
 }
 
-func (r *Reader) take2() uint16 {
-	if b := r.take(2); b != nil {
-		return binary.BigEndian.Uint16(b)
-	}
-	return 0
-}
-
 func (r *Reader) take4() uint32 {
 	if len(r.b)-r.off >= 4 {
 		v := binary.BigEndian.Uint32(r.b[r.off:])
 		r.off += 4
-		return v
-	}
-	r.short()
-	return 0
-}
-
-func (r *Reader) take8() uint64 {
-	if len(r.b)-r.off >= 8 {
-		v := binary.BigEndian.Uint64(r.b[r.off:])
-		r.off += 8
 		return v
 	}
 	r.short()
@@ -203,256 +185,11 @@ func (r *Reader) size(code byte) int {
 
 // Null reads a null, and returns false if the next value is not one.
 func (r *Reader) Null() bool {
-	if r.off < len(r.b) && r.b[r.off] == codeNull {
+	if uint(r.off) < uint(len(r.b)) && r.b[r.off] == codeNull {
 		r.off++
 		return true
 	}
 	return false
-}
-
-// Boolean reads a boolean [amqp 1.6.2].
-func (r *Reader) Boolean() bool {
-	switch b, at := r.b, r.off; {
-	case at < len(b) && b[at] == codeTrue:
-		r.off = at + 1
-		return true
-	case at < len(b) && b[at] == codeFalse:
-		r.off = at + 1
-		return false
-	case len(b)-at > 1 && b[at] == codeBoolean:
-		if b[at+1] > 1 {
-			r.Fail(at+1, errBoolean)
-			return false
-		}
-		r.off = at + 2
-		return b[at+1] == 1
-	}
-	r.failNext(Boolean)
-	return false
-}
-
-// Ubyte reads a ubyte [amqp 1.6.3].
-func (r *Reader) Ubyte() uint8 {
-	if b, at := r.b, r.off; len(b)-at > 1 && b[at] == codeUbyte {
-		r.off = at + 2
-		return b[at+1]
-	}
-	r.failNext(Ubyte)
-	return 0
-}
-
-// Ushort reads a ushort [amqp 1.6.4].
-func (r *Reader) Ushort() uint16 {
-	if c := r.code(); c != codeUshort {
-		r.wrong(c, Ushort)
-		return 0
-	}
-	return r.take2()
-}
-
-// Uint reads a uint [amqp 1.6.5].
-func (r *Reader) Uint() uint32 {
-	switch b, at := r.b, r.off; {
-	case len(b)-at > 4 && b[at] == codeUint:
-		r.off = at + 5
-		return binary.BigEndian.Uint32(b[at+1:])
-	case len(b)-at > 1 && b[at] == codeSmallUint:
-		r.off = at + 2
-		return uint32(b[at+1])
-	case at < len(b) && b[at] == codeUint0:
-		r.off = at + 1
-		return 0
-	}
-	r.failNext(Uint)
-	return 0
-}
-
-// Ulong reads a ulong [amqp 1.6.6].
-func (r *Reader) Ulong() uint64 {
-	switch c := r.code(); c {
-	case codeUlong:
-		return r.take8()
-	case codeSmallUlong:
-		return uint64(r.take1())
-	case codeUlong0:
-		return 0
-	default:
-		r.wrong(c, Ulong)
-		return 0
-	}
-}
-
-// Byte reads a byte [amqp 1.6.7].
-func (r *Reader) Byte() int8 {
-	if c := r.code(); c != codeByte {
-		r.wrong(c, Byte)
-		return 0
-	}
-	return int8(r.take1())
-}
-
-// Short reads a short [amqp 1.6.8].
-func (r *Reader) Short() int16 {
-	if c := r.code(); c != codeShort {
-		r.wrong(c, Short)
-		return 0
-	}
-	return int16(r.take2())
-}
-
-// Int reads an int [amqp 1.6.9].
-func (r *Reader) Int() int32 {
-	switch c := r.code(); c {
-	case codeInt:
-		return int32(r.take4())
-	case codeSmallInt:
-		return int32(int8(r.take1()))
-	default:
-		r.wrong(c, Int)
-		return 0
-	}
-}
-
-// Long reads a long [amqp 1.6.10].
-func (r *Reader) Long() int64 {
-	switch c := r.code(); c {
-	case codeLong:
-		return int64(r.take8())
-	case codeSmallLong:
-		return int64(int8(r.take1()))
-	default:
-		r.wrong(c, Long)
-		return 0
-	}
-}
-
-// Float reads a float [amqp 1.6.11].
-func (r *Reader) Float() float32 {
-	if c := r.code(); c != codeFloat {
-		r.wrong(c, Float)
-		return 0
-	}
-	return math.Float32frombits(r.take4())
-}
-
-// Double reads a double [amqp 1.6.12].
-func (r *Reader) Double() float64 {
-	if c := r.code(); c != codeDouble {
-		r.wrong(c, Double)
-		return 0
-	}
-	return math.Float64frombits(r.take8())
-}
-
-// Decimal reads a decimal32, decimal64 or decimal128 and returns its 4, 8 or 16 bytes, as Go has no
-// type for it [amqp 1.6.13 to 1.6.15].
-func (r *Reader) Decimal() []byte {
-	switch c := r.code(); c {
-	case codeDecimal32, codeDecimal64, codeDecimal128:
-		return r.take(int(sizes[c]))
-	default:
-		r.wrong(c, anyDecimal)
-		return nil
-	}
-}
-
-// Char reads a char, a Unicode scalar value [amqp 1.6.16].
-func (r *Reader) Char() rune {
-	if c := r.code(); c != codeChar {
-		r.wrong(c, Char)
-		return 0
-	}
-	v := rune(r.take4()) // negative from 2^31, which is invalid too
-	if !utf8.ValidRune(v) {
-		r.Fail(r.off-4, errChar)
-		return 0
-	}
-	return v
-}
-
-// Timestamp reads a timestamp, in milliseconds since 1970-01-01 UTC [amqp 1.6.17].
-func (r *Reader) Timestamp() int64 {
-	if c := r.code(); c != codeTimestamp {
-		r.wrong(c, Timestamp)
-		return 0
-	}
-	return int64(r.take8())
-}
-
-// UUID reads a uuid [amqp 1.6.18].
-func (r *Reader) UUID() (u [16]byte) {
-	if c := r.code(); c != codeUUID {
-		r.wrong(c, UUID)
-		return u
-	}
-	copy(u[:], r.take(16))
-	return u
-}
-
-// Binary reads a binary, not nil even if empty [amqp 1.6.19].
-func (r *Reader) Binary() []byte { return r.variable(codeVbin8) }
-
-// String reads a string, valid UTF-8 [amqp 1.6.20].
-func (r *Reader) String() []byte {
-	if b, at := r.b, r.off; len(b)-at > 1 && b[at] == codeStr8 { // short and ASCII, the usual case
-		if end := at + 2 + int(b[at+1]); end <= len(b) && IsASCII(b[at+2:end]) {
-			r.off = end
-			return b[at+2 : end : end]
-		}
-	}
-	return r.anyString()
-}
-
-// anyString is String for other strings and errors.
-func (r *Reader) anyString() []byte {
-	b := r.variable(codeStr8)
-	if !IsASCII(b) && !utf8.Valid(b) { // ASCII, as most are, is told faster
-		r.Fail(r.off-len(b), errUTF8)
-		return nil
-	}
-	return b
-}
-
-// Symbol reads a symbol, ASCII [amqp 1.6.21].
-func (r *Reader) Symbol() []byte {
-	b := r.variable(codeSym8)
-	if !IsASCII(b) {
-		at := slices.IndexFunc(b, func(x byte) bool { return x >= utf8.RuneSelf })
-		r.Fail(r.off-len(b)+at, errASCII)
-		return nil
-	}
-	return b
-}
-
-// IsASCII reports whether s is ASCII, eight bytes at a time.
-func IsASCII[T ~string | ~[]byte](s T) bool {
-	switch {
-	case len(s) >= 8:
-	case len(s) >= 4:
-		return (fourBytes(s)|fourBytes(s[len(s)-4:]))&0x80808080 == 0
-	default:
-		for i := range len(s) {
-			if s[i] >= utf8.RuneSelf {
-				return false
-			}
-		}
-		return true
-	}
-	bits := eightBytes(s[len(s)-8:]) // the last eight, which the loop may see in part
-	for ; len(s) > 8; s = s[8:] {
-		bits |= eightBytes(s)
-	}
-	return bits&0x8080808080808080 == 0
-}
-
-// fourBytes and eightBytes are one load each.
-func fourBytes[T ~string | ~[]byte](s T) uint32 {
-	return uint32(s[0]) | uint32(s[1])<<8 | uint32(s[2])<<16 | uint32(s[3])<<24
-}
-
-func eightBytes[T ~string | ~[]byte](s T) uint64 {
-	return uint64(s[0]) | uint64(s[1])<<8 | uint64(s[2])<<16 | uint64(s[3])<<24 |
-		uint64(s[4])<<32 | uint64(s[5])<<40 | uint64(s[6])<<48 | uint64(s[7])<<56
 }
 
 // Name reads one value of any type, like [Reader.Skip], and returns the unchecked bytes of a
@@ -741,8 +478,8 @@ func ElementType(constructor []byte) Type {
 	return typeOf(constructor[0])
 }
 
-// Ubytes reads an array and returns its elements if they are ubytes, or else nil.
-func (r *Reader) Ubytes() []byte {
+// ubytes reads an array and returns its elements if they are ubytes, or else nil.
+func (r *Reader) ubytes() []byte {
 	outer, constructor, n := r.Array()
 	var b []byte
 	if len(constructor) == 1 && constructor[0] == codeUbyte {
@@ -761,13 +498,7 @@ func (r *Reader) Ubytes() []byte {
 func (r *Reader) Element(constructor []byte) Reader {
 	code := constructor[len(constructor)-1]
 	start := r.off
-	switch size := sizes[code]; size {
-	case size8, size32:
-		r.take(r.size(code))
-	default:
-		r.take(int(size))
-	}
-	if r.err != nil {
+	if r.ElementData(code); r.err != nil {
 		return Reader{err: r.err}
 	}
 	return Reader{b: slices.Concat([]byte{code}, r.b[start:r.off]), depth: r.depth}
@@ -878,14 +609,6 @@ func (r *Reader) Value() []byte {
 		return nil
 	}
 	return r.Since(start)
-}
-
-// Text reads a string or a symbol.
-func (r *Reader) Text() []byte {
-	if r.Next() == Symbol {
-		return r.Symbol()
-	}
-	return r.String()
 }
 
 // Symbols reads an array of symbols, or a single one [amqp 1.7]. It accepts strings too.

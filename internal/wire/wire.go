@@ -90,6 +90,9 @@ const (
 	anyDecimal // any of the three, in errors
 )
 
+// IsInteger reports whether t is one of the eight types of integer.
+func (t Type) IsInteger() bool { return Ubyte <= t && t <= Long }
+
 // String returns the type's name in the specification.
 func (t Type) String() string {
 	switch t {
@@ -152,60 +155,35 @@ func (t Type) String() string {
 }
 
 // typeOf returns the type of a format code, or None if it is undefined.
-func typeOf(code byte) Type {
-	switch code {
-	case codeDescribed:
-		return Described
-	case codeNull:
-		return Null
-	case codeTrue, codeFalse, codeBoolean:
-		return Boolean
-	case codeUbyte:
-		return Ubyte
-	case codeUshort:
-		return Ushort
-	case codeUint0, codeSmallUint, codeUint:
-		return Uint
-	case codeUlong0, codeSmallUlong, codeUlong:
-		return Ulong
-	case codeByte:
-		return Byte
-	case codeShort:
-		return Short
-	case codeSmallInt, codeInt:
-		return Int
-	case codeSmallLong, codeLong:
-		return Long
-	case codeFloat:
-		return Float
-	case codeDouble:
-		return Double
-	case codeDecimal32:
-		return Decimal32
-	case codeDecimal64:
-		return Decimal64
-	case codeDecimal128:
-		return Decimal128
-	case codeChar:
-		return Char
-	case codeTimestamp:
-		return Timestamp
-	case codeUUID:
-		return UUID
-	case codeVbin8, codeVbin32:
-		return Binary
-	case codeStr8, codeStr32:
-		return String
-	case codeSym8, codeSym32:
-		return Symbol
-	case codeList0, codeList8, codeList32:
-		return List
-	case codeMap8, codeMap32:
-		return Map
-	case codeArray8, codeArray32:
-		return Array
-	}
-	return None
+func typeOf(code byte) Type { return types[code] }
+
+// types is indexed by format code, and never written.
+var types = [256]Type{
+	codeDescribed: Described,
+	codeNull:      Null,
+	codeTrue:      Boolean, codeFalse: Boolean, codeBoolean: Boolean,
+	codeUbyte:  Ubyte,
+	codeUshort: Ushort,
+	codeUint0:  Uint, codeSmallUint: Uint, codeUint: Uint,
+	codeUlong0: Ulong, codeSmallUlong: Ulong, codeUlong: Ulong,
+	codeByte:     Byte,
+	codeShort:    Short,
+	codeSmallInt: Int, codeInt: Int,
+	codeSmallLong: Long, codeLong: Long,
+	codeFloat:      Float,
+	codeDouble:     Double,
+	codeDecimal32:  Decimal32,
+	codeDecimal64:  Decimal64,
+	codeDecimal128: Decimal128,
+	codeChar:       Char,
+	codeTimestamp:  Timestamp,
+	codeUUID:       UUID,
+	codeVbin8:      Binary, codeVbin32: Binary,
+	codeStr8: String, codeStr32: String,
+	codeSym8: Symbol, codeSym32: Symbol,
+	codeList0: List, codeList8: List, codeList32: List,
+	codeMap8: Map, codeMap32: Map,
+	codeArray8: Array, codeArray32: Array,
 }
 
 // The high half of a format code determines the size of the data [amqp 1.2]: fixed from 0x4 to 0x9,
