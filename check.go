@@ -212,7 +212,7 @@ func (c *checker) annotations() {
 		switch t := v.Type(); {
 		case t != "byte":
 			what := "got " + t + ", want byte: "
-			if name == AnnotationMessageKind || t != "string" && t != "symbol" || kindOfRaw(v) == UnknownKind {
+			if words, _ := v.Text(); name == AnnotationMessageKind || kindOfWords(words) == UnknownKind {
 				// qpid-jms-receive: destination-annotation-ubyte-1, body-msg-type-string-5; live: x-opt-jms-msg-type as a ubyte: Go to JMS
 				c.add(in, whoJMS, what+effect)
 			}
@@ -225,12 +225,6 @@ func (c *checker) annotations() {
 	c.misplaced()
 	c.annotationKeys(c.m.MessageAnnotations, "message-annotations")
 	c.annotationKeys(c.m.DeliveryAnnotations, "delivery-annotations")
-}
-
-// kindOfRaw returns the kind of destination in words.
-func kindOfRaw(v RawValue) DestinationKind {
-	text, _ := v.Text()
-	return DestinationKindFrom(nil, text)
 }
 
 // misplaceable returns names that are valid only as message annotations.
@@ -292,12 +286,8 @@ const endsConsumers = ": accepted, and then closes the connection of every consu
 
 // annotationKeys reports annotation keys that are not symbols, reserved, duplicate or without a value.
 func (c *checker) annotationKeys(section []byte, in string) {
-	if section == nil {
-		return
-	}
-	r := wire.NewReader(section)
-	readSection(&r)
-	outer, n := r.Map()
+	var r wire.Reader
+	outer, n := enterMap(&r, section)
 	seen := keys{}
 	for range n {
 		key, value := RawValue(r.Value()), r.Next()
@@ -614,14 +604,9 @@ func (c *checker) id(in string, id ID, v RawValue) {
 }
 
 func (c *checker) applicationProperties() {
-	section := c.m.ApplicationProperties
-	if section == nil {
-		return
-	}
 	const in = "application-properties"
-	r := wire.NewReader(section)
-	readSection(&r)
-	outer, n := r.Map()
+	var r wire.Reader
+	outer, n := enterMap(&r, c.m.ApplicationProperties)
 	seen := keys{}
 	for range n {
 		key, t := RawValue(r.Value()), r.Next()

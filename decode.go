@@ -116,13 +116,8 @@ func (v RawValue) scalar() (s scalar, err error) {
 
 // read reads a value of any type into s, which must be zero.
 func (s *scalar) read(r *wire.Reader) {
-	switch s.typ, s.bits, s.data = r.Scalar(); s.typ {
-	case wire.UUID:
-		if s.data != nil {
-			*s = uuidScalar([16]byte(s.data))
-		}
-	case wire.Decimal32, wire.Decimal64, wire.Decimal128:
-		s.data = nil
+	if s.typ, s.bits, s.data = r.Scalar(); s.typ == wire.UUID && s.data != nil {
+		*s = uuidScalar([16]byte(s.data))
 	}
 }
 
@@ -169,9 +164,6 @@ func (s *scalar) integer() (n int64, bits int) {
 	}
 	return 0, 0
 }
-
-// number returns the scalar as a number.
-func (s *scalar) number() number { return numberOf(s.typ, s.bits) }
 
 // value returns the scalar as go-amqp decodes it.
 func (s *scalar) value() any {
@@ -528,12 +520,15 @@ func textFrom(v any) (string, bool) {
 
 // numberFrom converts a value that go-amqp decodes or sends to a number.
 func numberFrom(v any) number {
-	if n, ok := v.(int8); ok { // the usual type of annotations: three times as fast
+	switch n := v.(type) { // the usual cases of annotations: three times as fast
+	case nil:
+		return number{}
+	case int8:
 		return signedNumber(int64(n))
 	}
 	s := scalarFrom(v)
 	if s.typ == wire.None {
 		return number{kind: numberOther, value: amqpTypeName(v)}
 	}
-	return s.number()
+	return numberOf(s.typ, s.bits)
 }

@@ -279,12 +279,8 @@ func delaysOf(m *amqp.Message, byProperty bool) (d delays) {
 // delays is delaysOf for bytes. It reads the creation-time of a message that asks for no delay
 // only if undelayed is set.
 func (m *RawMessage) delays(byProperty, undelayed bool) (d delays, err error) {
-	annotations := wire.NewReader(m.MessageAnnotations)
-	outer, n := wire.Outer(0), 0
-	if m.MessageAnnotations != nil {
-		readSection(&annotations)
-		outer, n = annotations.Map()
-	}
+	var annotations wire.Reader
+	outer, n := enterMap(&annotations, m.MessageAnnotations)
 	for _, f := range delayOrder {
 		switch name := delayForms[f].name; {
 		case !delayForms[f].property:
@@ -292,9 +288,7 @@ func (m *RawMessage) delays(byProperty, undelayed bool) (d delays, err error) {
 			if seekKey(&r, outer, n, name) {
 				d.time = readNumber(&r)
 			}
-			if e := r.Err(); e != nil {
-				err = wireError(SectionMessageAnnotations.String(), m.offset(SectionMessageAnnotations), e)
-			}
+			err = m.sectionError(&r, SectionMessageAnnotations)
 		case byProperty:
 			// Not strict, as other malformed properties do not matter.
 			var v RawValue

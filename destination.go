@@ -100,34 +100,34 @@ func (d Destination) String() string {
 // optionally temporary, separated by commas. For other values, including nil, it returns
 // [UnknownKind].
 func DestinationKindFrom(annotation, legacy any) DestinationKind {
-	a := scalarFrom(annotation)
-	if kind := kindFrom(&a); kind != UnknownKind {
-		return kind
-	}
-	a = scalarFrom(legacy)
-	return kindFromText(&a)
+	return cmp.Or(kindFrom(annotation, false), kindFrom(legacy, true))
 }
 
-// kindFrom returns the kind in an annotation.
-func kindFrom(annotation *scalar) DestinationKind {
-	if n := annotation.number(); n.kind == numberInteger {
-		return kindOfNumber(n.n)
+// kindFrom returns the kind in an annotation. A legacy one has only words.
+func kindFrom(annotation any, legacy bool) DestinationKind {
+	if words, ok := textFrom(annotation); ok {
+		return kindOfWords(words)
 	}
-	return kindFromText(annotation)
+	return kindOfNumber(numberFrom(annotation), legacy)
 }
 
-func kindOfNumber(n int64) DestinationKind {
-	if 0 <= n && n <= int64(TemporaryTopic.Annotation()) {
-		return Queue + DestinationKind(n)
+// readKind is kindFrom for an encoded annotation. Invalid text names no kind.
+func readKind(r *wire.Reader, legacy bool) DestinationKind {
+	if t := r.Next(); t == wire.String || t == wire.Symbol {
+		words, _ := RawValue(r.Value()).Text()
+		return kindOfWords(words)
+	}
+	return kindOfNumber(readNumber(r), legacy)
+}
+
+func kindOfNumber(n number, legacy bool) DestinationKind {
+	if !legacy && n.kind == numberInteger && 0 <= n.n && n.n <= int64(TemporaryTopic-Queue) {
+		return Queue + DestinationKind(n.n)
 	}
 	return UnknownKind
 }
 
-func kindFromText(annotation *scalar) DestinationKind {
-	if annotation.typ != wire.String && annotation.typ != wire.Symbol {
-		return UnknownKind
-	}
-	words := annotation.string()
+func kindOfWords(words string) DestinationKind {
 	kind, temporary := UnknownKind, false
 	for word := range strings.SplitSeq(words, ",") {
 		switch word = strings.Trim(word, " "); {
@@ -279,50 +279,49 @@ const upperHex = "0123456789ABCDEF"
 // At ActiveMQ Classic the prefix overrides the kind, which that broker leaves as it was when it
 // moves a message, as from a virtual topic to a queue. Elsewhere the kind decides, as in Qpid JMS.
 func (p Peer) Destination(address string, kind, fallback DestinationKind) Destination {
-	return p.destination(address, kind, fallback)
+	kind, name, kept := p.destination(address, kind, fallback)
+	return Destination{kind, name, kept}
 }
 
-func (p *Peer) destination(address string, kind, fallback DestinationKind) Destination {
-	if !kind.valid() {
-		kind = p.kindOfPrefix(address)
-	} else if p.Product == productActiveMQ {
-		// A prefix does not tell whether a destination is temporary.
-		if k := p.kindOfPrefix(address); k.valid() && k.IsTopic() != kind.IsTopic() {
+// destination returns the fields of a Destination, which unlike the struct stay in registers.
+func (p *Peer) destination(address string, kind, fallback DestinationKind) (_ DestinationKind, name, kept string) {
+	if !kind.valid() || p.Product == productActiveMQ {
+		switch k := p.kindOfPrefix(address); {
+		case k.valid() && (!kind.valid() || k.IsTopic() != kind.IsTopic()): // a prefix does not tell what is temporary
 			kind = k
+		case kind.valid():
+		case fallback.valid():
+			kind = fallback
+		default:
+			kind = Queue
 		}
 	}
-	if !kind.valid() {
-		kind = fallback
-	}
-	if !kind.valid() {
-		kind = Queue
-	}
-	d := Destination{Kind: kind, Name: address}
 	prefix := p.prefix(kind)
 	if prefix == "" {
-		return d
+		return kind, address, ""
 	}
 	rest, stripped := strings.CutPrefix(address, prefix)
-	d.Name = rest
+	name = rest
 	if stripped && p.PercentEncoded {
-		if name, err := url.PathUnescape(rest); err == nil && utf8.ValidString(name) {
-			d.Name = name
+		if decoded, err := url.PathUnescape(rest); err == nil && utf8.ValidString(decoded) {
+			name = decoded
 		}
 	}
 	// Keep the address if the name would give a different one.
-	if !stripped || d.Name == "" || strings.HasPrefix(d.Name, prefix) || p.PercentEncoded && percentEncoded(d.Name) != rest {
-		d.Address = address
+	if !stripped || name == "" || strings.HasPrefix(name, prefix) || p.PercentEncoded && percentEncoded(name) != rest {
+		kept = address
 	}
-	return d
+	return kind, name, kept
 }
 
 // kindOfPrefix returns the kind with the longest prefix of an address.
 func (p *Peer) kindOfPrefix(address string) DestinationKind {
 	kind, length := UnknownKind, 0
-	for _, k := range [...]DestinationKind{Queue, Topic} {
-		if prefix := p.prefix(k); len(prefix) > length && strings.HasPrefix(address, prefix) {
-			kind, length = k, len(prefix)
-		}
+	if p.QueuePrefix != "" && strings.HasPrefix(address, p.QueuePrefix) {
+		kind, length = Queue, len(p.QueuePrefix)
+	}
+	if len(p.TopicPrefix) > length && strings.HasPrefix(address, p.TopicPrefix) {
+		kind = Topic
 	}
 	return kind
 }

@@ -25,8 +25,8 @@ const (
 
 func (f DelayForm) role() annotationRole { return roleDelay + annotationRole(f) }
 
-func roleOf(name string) annotationRole {
-	switch name {
+func roleOf[T string | []byte](name T) annotationRole {
+	switch string(name) {
 	case AnnotationMessageKind:
 		return roleKind
 	case AnnotationDestination:
@@ -39,7 +39,7 @@ func roleOf(name string) annotationRole {
 		return roleReplyType
 	}
 	for _, form := range delayOrder {
-		if f := &delayForms[form]; f.name == name && !f.property {
+		if f := &delayForms[form]; f.name == string(name) && !f.property {
 			return form.role()
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unsafe"
 
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
@@ -15,7 +16,7 @@ import (
 // annotation or body; the other methods still read the rest.
 //
 // A property or annotation of a JMS type is a plain Go value. One of another type, or with a name
-// that an [Editor] would refuse, is a [Value]; [ValueOf] reads both. Bytes and Values alias the
+// that an [Editor] would refuse, is a [Value]; [ValueOf] reads both. Bytes and Values can alias the
 // message. Delivery annotations, the footer, and annotations with a number as key are left out. If
 // the consumer's Peer cannot write the message's delay, that of the Stamp has the form it came in.
 // The strings of an encoded message share one allocation: clone one that you keep for long.
@@ -24,7 +25,8 @@ import (
 // message on to another destination, use [Client.Forward], which removes that.
 func (v View) Parts() (s Stamp, m Message, err error) {
 	from := v.from()
-	s.Peer, s.Destination = from.peer, from.destination
+	s.Peer = from.peer
+	s.Destination = from.destination
 	var p pending
 	if v.raw != nil {
 		err = p.read(v.raw, &s, &m)
@@ -38,14 +40,18 @@ func (v View) Parts() (s Stamp, m Message, err error) {
 		return Stamp{}, Message{}, err
 	}
 	s.Header.Mode = s.Header.Mode.or(from.nodeDefault)
-	m.Properties, m.Annotations = firstOfEach(m.Properties), firstOfEach(m.Annotations)
+	if len(m.Annotations) > 1 {
+		m.Annotations = firstOfEach(m.Annotations)
+	}
 	return s, m, nil
 }
 
-// pending holds the times of a message, which depend on several sections.
+// pending holds what has been read of the parts that depend on several sections.
 type pending struct {
 	delays delays
 	expiry number
+	kinds  [roleDelay]DestinationKind
+	seen   uint32 // a bit for each annotationRole
 }
 
 // take collects the parts of a decoded message. Entries are sorted by name.
@@ -78,7 +84,7 @@ func (p *pending) take(v View, s *Stamp, m *Message) error {
 	for name, value := range v.ApplicationProperties() {
 		if !v.hidden(name) {
 			err = cmp.Or(err, checkText(value.what, name), value.checkText())
-			m.Properties = append(m.Properties, value.entry(isPlainProperty(name, value.s.typ)))
+			m.Properties = append(m.Properties, value.entry((isJMSType(value.s.typ) || value.IsNull()) && isPlainName(name)))
 		}
 	}
 	for key := range decoded.Annotations {
@@ -97,158 +103,141 @@ func (p *pending) take(v View, s *Stamp, m *Message) error {
 // read collects the parts of an encoded message.
 func (p *pending) read(raw *RawMessage, s *Stamp, m *Message) error {
 	s.Header = raw.Header
-	var own ownAnnotations
-	if err := readAnnotations(raw, &own, m); err != nil {
+	if err := p.readAnnotations(raw, m); err != nil {
 		return err
 	}
 	end := len(raw.msg) - len(raw.Body)
-	text := string(raw.msg[end-len(raw.ApplicationProperties)-len(raw.Properties) : end])
-	if err := p.readFields(raw, text, &own, s, m); err != nil {
+	sections := raw.msg[end-len(raw.ApplicationProperties)-len(raw.Properties) : end]
+	copied := make([]byte, len(sections)) // one allocation for all strings
+	copy(copied, sections)
+	if err := p.readFields(raw, copied[:len(raw.Properties)], s, m); err != nil {
 		return err
 	}
-	if err := readProperties(raw, text[len(raw.Properties):], &own, s, m); err != nil {
+	if err := p.readProperties(raw, copied[len(raw.Properties):], s, m); err != nil {
 		return err
 	}
-	for _, form := range delayOrder {
-		if n := own[form.role()].number(); n.isSet() {
-			p.delays.form, p.delays.time = form, n
-			break
-		}
-	}
-	m.Body.Annotation = kindByte(own[roleKind].number())
 	_, err := raw.readBody(&m.Body, keepData, decodeSection)
 	return err
 }
 
-// ownAnnotations holds the annotations that the mapping owns, and the delay in a property, by role.
-type ownAnnotations [int(roleDelay) + len(delayForms)]RawValue
-
-// readAnnotations divides the message annotations between own and m.
-func readAnnotations(raw *RawMessage, own *ownAnnotations, m *Message) error {
-	if raw.MessageAnnotations == nil {
-		return nil
-	}
-	r := wire.NewReader(raw.MessageAnnotations)
-	readSection(&r)
-	outer, n := r.Map()
+// readAnnotations reads the message annotations.
+func (p *pending) readAnnotations(raw *RawMessage, m *Message) error {
+	var r wire.Reader
+	outer, n := enterMap(&r, raw.MessageAnnotations)
 	for ; n > 0 && r.Err() == nil; n-- {
-		key, encoded := r.Name(), r.Value()
-		switch role := roleOf(string(key)); {
-		case key == nil: // not a symbol
-		case role == roleNone:
+		key := r.Name()
+		if role := roleOf(key); role != roleNone {
+			p.readOwn(&r, role, m)
+		} else if encoded := r.Value(); key != nil { // a symbol
 			v := rawValueOf("annotation", string(key), encoded)
 			if err := cmp.Or(checkSymbol(v.what, v.name), v.err); err != nil {
 				return err
 			}
 			m.Annotations = append(m.Annotations, v.entry(isJMSType(v.s.typ)))
-		case own[role] == nil:
-			own[role] = encoded
 		}
 	}
 	r.Leave(outer)
 	return raw.sectionError(&r, SectionMessageAnnotations)
 }
 
-// readFields reads the properties section. text starts with a copy of it.
-func (p *pending) readFields(raw *RawMessage, text string, own *ownAnnotations, s *Stamp, m *Message) (err error) {
+// readOwn reads a value that the mapping owns. The first of each role counts.
+func (p *pending) readOwn(r *wire.Reader, role annotationRole, m *Message) {
+	switch {
+	case p.seen&(1<<role) != 0:
+		r.Skip()
+	case role == roleKind:
+		m.Body.Annotation = kindByte(readNumber(r))
+	case role < roleDelay:
+		p.kinds[role] = readKind(r, role == roleToType || role == roleReplyType)
+	default:
+		d, form := &p.delays, DelayForm(role-roleDelay)
+		if n := readNumber(r); n.isSet() && (d.form == DelayUnset || slices.Index(delayOrder[:], form) < slices.Index(delayOrder[:], d.form)) {
+			d.form, d.time = form, n
+		}
+	}
+	p.seen |= 1 << role
+}
+
+// readFields reads a copy of the properties section.
+func (p *pending) readFields(raw *RawMessage, section []byte, s *Stamp, m *Message) error {
 	fallback := s.Destination.Kind // still the consumer's
 	start := raw.end - len(raw.Properties)
-	r := textReader{copied: text}
-	r.Reset(raw.Properties, raw.first-start)
+	var r wire.Reader
+	r.Reset(section, raw.first-start)
 	var f PropertiesField
-	for i := 0; i < raw.count && r.Err() == nil; i++ {
-		if f = PropertiesField(i); r.Null() {
+	for ; int(f) < raw.count && r.Err() == nil; f++ {
+		if r.Null() {
 			continue
 		}
 		switch f {
 		case FieldMessageID:
-			s.MessageID = r.id()
+			cutID(&r, &s.MessageID)
 		case FieldUserID:
-			s.UserID, err = jmsxUserID(r.Binary())
+			s.UserID = stringOf(r.Binary())
 		case FieldTo:
-			if s.Address = r.text(); s.Address != "" {
-				s.Destination = s.Peer.destination(s.Address, annotatedKind(own[roleTo], own[roleToType]), fallback)
+			if s.Address = stringOf(r.Text()); s.Address != "" {
+				s.Destination.Kind, s.Destination.Name, s.Destination.Address = s.Peer.destination(s.Address, cmp.Or(p.kinds[roleTo], p.kinds[roleToType]), fallback)
 			}
 		case FieldSubject:
-			m.Type = Some(r.text())
+			m.Type = Some(stringOf(r.Text()))
 		case FieldReplyTo:
-			if address := r.text(); address != "" {
-				m.ReplyTo = s.Peer.destination(address, annotatedKind(own[roleReplyTo], own[roleReplyType]), fallback)
+			if address := stringOf(r.Text()); address != "" {
+				m.ReplyTo.Kind, m.ReplyTo.Name, m.ReplyTo.Address = s.Peer.destination(address, cmp.Or(p.kinds[roleReplyTo], p.kinds[roleReplyType]), fallback)
 			}
 		case FieldCorrelationID:
-			m.CorrelationID = r.id()
+			cutID(&r, &m.CorrelationID)
 		case FieldContentType:
-			m.Body.ContentType = r.text()
+			m.Body.ContentType = stringOf(r.Text())
 		case FieldContentEncoding:
-			m.Body.ContentEncoding = r.text()
+			m.Body.ContentEncoding = stringOf(r.Text())
 		case FieldAbsoluteExpiryTime:
-			p.expiry = readNumber(&r.Reader)
+			p.expiry = readNumber(&r)
 		case FieldCreationTime:
-			p.delays.created = readNumber(&r.Reader)
+			p.delays.created = readNumber(&r)
 		case FieldGroupID:
-			m.GroupID = Some(r.text())
+			m.GroupID = Some(stringOf(r.Text()))
 		case FieldGroupSequence:
 			m.GroupSeq = Some(int32(r.Uint()))
 		case FieldReplyToGroupID:
-			m.ReplyToGroupID = Some(r.text())
+			m.ReplyToGroupID = Some(stringOf(r.Text()))
 		}
 	}
 	if r.Done(); r.Err() != nil {
-		return wireError(f.String(), start, r.Err())
+		return wireError((max(f, 1) - 1).String(), start, r.Err()) // the field read last
 	}
-	return err
+	if s.UserID != "" {
+		return checkText("user id", s.UserID)
+	}
+	return nil
 }
 
-// annotatedKind is [DestinationKindFrom] for encoded values.
-func annotatedKind(annotation, legacy RawValue) DestinationKind {
-	kind := UnknownKind
-	if annotation != nil {
-		a, _ := annotation.scalar()
-		kind = kindFrom(&a)
-	}
-	if kind == UnknownKind && legacy != nil {
-		a, _ := legacy.scalar()
-		kind = kindFromText(&a)
-	}
-	return kind
-}
-
-// readProperties reads the application properties. text is a copy of their section.
-func readProperties(raw *RawMessage, text string, own *ownAnnotations, s *Stamp, m *Message) error {
-	if raw.ApplicationProperties == nil {
-		return nil
-	}
-	r := textReader{copied: text}
-	r.Reset(raw.ApplicationProperties, 0)
-	readSection(&r.Reader)
-	outer, n := r.Map()
+// readProperties reads a copy of the application-properties section.
+func (p *pending) readProperties(raw *RawMessage, section []byte, s *Stamp, m *Message) error {
+	var r wire.Reader
+	outer, n := enterMap(&r, section)
 	entries := make([]Entry, 0, min(n, 32)) // do not trust n for the size
 	for ; n > 0 && r.Err() == nil; n-- {
-		name := r.text()
+		e := Entry{Name: stringOf(r.Text())}
 		switch t := r.Next(); {
-		case s.Peer.Delay == DelayProperty && name == propertyScheduledDelay:
-			if delay := r.Value(); own[DelayProperty.role()] == nil {
-				own[DelayProperty.role()] = delay
-			}
-		case !isPlainProperty(name, t):
-			v := rawValueOf("property", name, r.Value())
-			if v.err != nil {
+		case e.Name == propertyScheduledDelay && s.Peer.Delay == DelayProperty:
+			p.readOwn(&r, DelayProperty.role(), m)
+			continue
+		case !isJMSType(t) && t != wire.Null, !isWord(e.Name) && !isPlainName(e.Name):
+			v := rawValueOf("property", e.Name, r.Value())
+			if e.Value = v; v.err != nil {
 				return v.err
 			}
-			entries = append(entries, Entry{name, v})
 		case t == wire.String:
-			entries = append(entries, Entry{name, r.text()})
+			e.Value = stringOf(r.Text())
 		default:
-			var v scalar
-			v.read(&r.Reader)
-			entries = append(entries, Entry{name, v.value()})
+			e.Value = (&scalar{typ: t, bits: r.Bits(t)}).value()
 		}
+		entries = append(entries, e)
 	}
-	if len(entries) > 0 {
-		m.Properties = entries
+	if r.Leave(outer); len(entries) > 0 {
+		m.Properties = firstOfEach(entries)
 	}
-	r.Leave(outer)
-	return raw.sectionError(&r.Reader, SectionApplicationProperties)
+	return raw.sectionError(&r, SectionApplicationProperties)
 }
 
 // setTimes sets the times of the stamp, and a form in which its delay can be written.
@@ -279,21 +268,11 @@ func kindByte(n number) any {
 
 // isJMSType reports whether JMS has properties of a type.
 func isJMSType(t wire.Type) bool {
-	switch t {
-	case wire.Boolean, wire.Byte, wire.Short, wire.Int, wire.Long, wire.Float, wire.Double, wire.String:
-		return true
-	}
-	return false
+	return t == wire.String || wire.Byte <= t && t <= wire.Double || t == wire.Boolean
 }
 
-// isPlainProperty reports whether every Editor writes a property unchanged from its Go value.
-func isPlainProperty(name string, t wire.Type) bool {
-	if !isJMSType(t) && t != wire.Null {
-		return false
-	}
-	if isWord(name) {
-		return true
-	}
+// isPlainName reports whether every Editor writes the name of a property unchanged.
+func isPlainName(name string) bool {
 	_, err := Editor{}.PropertyKey(name)
 	return err == nil && UnescapePropertyName(name) == name
 }
@@ -334,20 +313,15 @@ func firstOfEach(entries []Entry) []Entry {
 	return entries
 }
 
-// A textReader cuts the strings of a section from one copy, instead of allocating each.
-type textReader struct {
-	wire.Reader
-	copied string
-}
+// stringOf returns bytes as a string. They must be in the copy that pending.read makes, where nothing
+// else refers to them.
+func stringOf(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
-func (r *textReader) text() string {
-	n := len(r.Text())
-	return r.copied[r.Offset()-n : r.Offset()]
-}
-
-func (r *textReader) id() ID {
+// cutID is readID for that copy, into an id that is zero.
+func cutID(r *wire.Reader, id *ID) {
 	if r.Next() == wire.String {
-		return ID{kind: idString, text: r.text()}
+		id.kind, id.text = idString, stringOf(r.Text())
+	} else {
+		*id = readID(r)
 	}
-	return readID(&r.Reader)
 }

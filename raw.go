@@ -77,10 +77,15 @@ func sectionNamed(symbol []byte) SectionKind {
 
 // readSection reads the descriptor of a section. Anything else is an error of r.
 func readSection(r *wire.Reader) SectionKind {
-	if kind := r.ShortDescriptor(byte(SectionHeader), byte(SectionFooter)); kind != 0 {
-		return SectionKind(kind)
+	if kind := shortSection(r); kind != 0 {
+		return kind
 	}
 	return readRareSection(r)
+}
+
+// shortSection is the part of readSection that can be inlined. It returns 0 for a rare descriptor.
+func shortSection(r *wire.Reader) SectionKind {
+	return SectionKind(r.ShortDescriptor(byte(SectionHeader), byte(SectionFooter)))
 }
 
 // readRareSection is readSection for 8-byte and symbolic descriptors.
@@ -177,7 +182,10 @@ func (m *RawMessage) Parse(msg []byte) error {
 	in := SectionKind(0)
 	for before := in; r.Len() > 0; {
 		start := r.Offset()
-		kind := readSection(&r)
+		kind := shortSection(&r)
+		if kind == 0 {
+			kind = readRareSection(&r)
+		}
 		if kind >= SectionData {
 			m.Body = msg[start:len(msg):len(msg)]
 			break
@@ -417,15 +425,21 @@ func (m *RawMessage) annotationNumber(name string) (n number, err error) {
 	return n, nil
 }
 
+// enterMap puts r at the first key in the map of a section. An absent section has no pairs.
+func enterMap(r *wire.Reader, section []byte) (outer wire.Outer, pairs int) {
+	if r.Reset(section, 0); len(section) == 0 {
+		return 0, 0
+	}
+	if shortSection(r) == 0 {
+		readRareSection(r)
+	}
+	return r.Map()
+}
+
 // seekSymbol puts r at the value of a key in the map of a section, and reports whether there
 // is one, or an error.
 func seekSymbol(r *wire.Reader, section []byte, name string) bool {
-	if section == nil {
-		return false
-	}
-	r.Reset(section, 0)
-	readSection(r)
-	outer, n := r.Map()
+	outer, n := enterMap(r, section)
 	return seekKey(r, outer, n, name)
 }
 
@@ -441,12 +455,7 @@ func seekKey(r *wire.Reader, outer wire.Outer, n int, name string) bool {
 // seekString is seekSymbol for keys that are strings or symbols. Where it is strict, a key of
 // another type is an error.
 func seekString(r *wire.Reader, section []byte, name string, strict bool) bool {
-	if section == nil {
-		return false
-	}
-	r.Reset(section, 0)
-	readSection(r)
-	outer, n := r.Map()
+	outer, n := enterMap(r, section)
 	for range n {
 		at := r.Offset()
 		found := r.Next()
@@ -536,37 +545,38 @@ func (m *RawMessage) Sections() iter.Seq2[Section, error] {
 // and does not allocate.
 func (m *RawMessage) BodySections() iter.Seq2[Section, error] {
 	return func(yield func(Section, error) bool) {
-		base := len(m.msg) - len(m.Body)
-		r := wire.NewReader(m.Body)
-		var before SectionKind
-		for r.Len() > 0 {
+		r, base := wire.NewReader(m.Body), len(m.msg)-len(m.Body)
+		for kind := SectionKind(0); r.Len() > 0; {
 			start := r.Offset()
-			kind := readSection(&r)
-			if before != 0 {
-				switch {
-				case before == SectionFooter, kind < SectionData, kind == before && kind == SectionAMQPValue:
-					r.Fail(start, orderError(kind, before))
-				case kind != SectionFooter && kind != before:
-					r.Fail(start, fmt.Errorf("%v section in a body of %v", kind, before))
-				}
-			}
-			before = kind
-			value := r.Offset()
-			if want := bodyType(kind); want != wire.None {
-				if t := r.Next(); t != want && t != wire.None {
-					r.Fail(value, fmt.Errorf("got %v, want %v in %v section", t, want, kind))
-				}
-			}
-			r.Skip()
+			kind = readBodySection(&r, kind)
+			value := r.Value()
 			if err := r.Err(); err != nil {
 				yield(Section{}, wireError("body", base, err))
 				return
 			}
-			if !yield(Section{Kind: kind, Offset: base + start, Bytes: r.Since(start), Value: r.Since(value)}, nil) {
+			if !yield(Section{Kind: kind, Offset: base + start, Bytes: r.Since(start), Value: value}, nil) {
 				return
 			}
 		}
 	}
+}
+
+// readBodySection reads the descriptor of a body section or footer. It checks the type of the value,
+// and that the section can follow the one before, which is 0 for none.
+func readBodySection(r *wire.Reader, before SectionKind) SectionKind {
+	start := r.Offset()
+	kind := readSection(r)
+	switch {
+	case before == 0:
+	case before == SectionFooter, kind < SectionData, kind == before && kind == SectionAMQPValue:
+		r.Fail(start, orderError(kind, before))
+	case kind != SectionFooter && kind != before:
+		r.Fail(start, fmt.Errorf("%v section in a body of %v", kind, before))
+	}
+	if t, want := r.Next(), bodyType(kind); t != want && want != wire.None && t != wire.None {
+		r.Fail(r.Offset(), fmt.Errorf("got %v, want %v in %v section", t, want, kind))
+	}
+	return kind
 }
 
 // bodyType returns the type of a section's value, or None if it can be any.
@@ -686,10 +696,12 @@ func (v RawValue) number() number {
 
 // readNumber reads any value as a number.
 func readNumber(r *wire.Reader) number {
-	t, bits := r.Next(), uint64(0)
-	if t.IsInteger() || t == wire.Timestamp {
-		_, bits, _ = r.Scalar()
-	} else {
+	t, bits := r.Fixed()
+	if t == wire.Byte || t == wire.Long { // the usual ones
+		return signedNumber(int64(bits))
+	}
+	if t == wire.None {
+		t = r.Next()
 		r.Skip()
 	}
 	return numberOf(t, bits)

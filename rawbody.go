@@ -25,30 +25,30 @@ var (
 // readBody reads the body sections into b and returns their number. read returns the value of an
 // amqp-value or amqp-sequence, or its typeOf to skip it.
 func (m *RawMessage) readBody(b *Body, data dataUse, read func(RawValue) (any, *wire.Error)) (sections int, err error) {
-	for s, err := range m.BodySections() {
-		if err != nil {
-			return 0, err
-		}
-		switch s.Kind {
+	r, base := wire.NewReader(m.Body), len(m.msg)-len(m.Body)
+	for kind := SectionKind(0); r.Len() > 0; {
+		switch kind = readBodySection(&r, kind); kind {
 		case SectionFooter:
+			r.Skip()
 			continue
 		case SectionData:
-			switch r := wire.NewReader(s.Value); {
+			switch content := r.Binary(); {
 			case data == skipData:
 				b.Data = skippedData
 			case b.Data == nil:
-				b.Data = [][]byte{r.Binary()}
+				b.Data = [][]byte{content}
 			case data == joinData:
-				b.Data[0] = append(b.Data[0], r.Binary()...) // the first is clipped, so this copies
+				b.Data[0] = append(b.Data[0], content...) // the first is clipped, so this copies
 			default:
-				b.Data = append(b.Data, r.Binary())
+				b.Data = append(b.Data, content)
 			}
 		default:
-			v, e := read(s.Value)
+			at := r.Offset()
+			v, e := read(r.Value())
 			switch list, _ := v.([]any); {
 			case e != nil:
-				return 0, wireError("body", s.Offset+len(s.Bytes)-len(s.Value), e)
-			case s.Kind == SectionAMQPValue:
+				r.Fail(at+e.Offset, e.Err)
+			case kind == SectionAMQPValue:
 				b.Value = v
 			case list == nil:
 				b.Sequences = skippedSequences
@@ -57,6 +57,9 @@ func (m *RawMessage) readBody(b *Body, data dataUse, read func(RawValue) (any, *
 			}
 		}
 		sections++
+	}
+	if r.Err() != nil {
+		return 0, wireError("body", base, r.Err())
 	}
 	return sections, nil
 }

@@ -103,9 +103,8 @@ func (m *RawMessage) appendRedirected(dst []byte, c Change, peer Peer, to Destin
 
 // nullAnnotations returns the entries of a Change that remove the message annotations that are null.
 func (m *RawMessage) nullAnnotations() (entries []Entry) {
-	r := wire.NewReader(m.MessageAnnotations)
-	r.Descriptor()
-	for _, n := r.Map(); n > 0 && r.Err() == nil; n-- {
+	var r wire.Reader
+	for _, n := enterMap(&r, m.MessageAnnotations); n > 0 && r.Err() == nil; n-- {
 		if name, ok := RawValue(r.Value()).text(wire.Symbol); RawValue(r.Value()).isNull() && ok {
 			entries = append(entries, Entry{Name: string(name)})
 		}

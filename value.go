@@ -282,12 +282,8 @@ func (v Value) encoded() any {
 // applicationProperties iterates over the application properties, see
 // [View.ApplicationProperties].
 func (m *RawMessage) applicationProperties(yield func(string, Value) bool) {
-	if m.ApplicationProperties == nil {
-		return
-	}
-	r := wire.NewReader(m.ApplicationProperties)
-	readSection(&r)
-	outer, n := r.Map()
+	var r wire.Reader
+	outer, n := enterMap(&r, m.ApplicationProperties)
 	for range n {
 		name, v := r.Text(), RawValue(r.Value())
 		if r.Err() != nil {

@@ -121,23 +121,6 @@ func (v View) Annotation(name string) Value {
 	return Value{what: what, name: name}
 }
 
-// annotation returns a message annotation, or the zero scalar.
-func (v View) annotation(name string) (scalar, error) {
-	if v.raw == nil {
-		a := annotationOf(v.message(), name)
-		if a == nil {
-			return scalar{}, nil
-		}
-		return scalarFrom(a), nil
-	}
-	a, err := v.raw.Annotation(name)
-	if err != nil || a == nil {
-		return scalar{}, err
-	}
-	s, _ := a.scalar() // invalid text counts as absent
-	return s, nil
-}
-
 // text returns a string or symbol field of the properties. It accepts either, as go-amqp does not
 // distinguish them.
 func (v View) text(f PropertiesField) (Opt[string], error) {
@@ -242,35 +225,31 @@ func (v View) ReplyTo() (Destination, error) {
 }
 
 func (v View) destination(address, annotation, legacy string) (Destination, error) {
-	kind, err := v.kindOf(annotation)
+	kind, err := v.kindOf(annotation, false)
+	if err == nil && kind == UnknownKind {
+		kind, err = v.kindOf(legacy, true)
+	}
 	if err != nil {
 		return Destination{}, err
 	}
-	if kind == UnknownKind { // rare, and as expensive as the rest
-		a, err := v.annotation(legacy)
-		if err != nil {
-			return Destination{}, err
-		}
-		kind = kindFromText(&a)
-	}
 	from := v.from()
-	return from.peer.destination(address, kind, from.destination.Kind), nil
+	kind, name, kept := from.peer.destination(address, kind, from.destination.Kind)
+	return Destination{kind, name, kept}, nil
 }
 
 // kindOf returns the kind of destination in an annotation.
-func (v View) kindOf(annotation string) (DestinationKind, error) {
+func (v View) kindOf(annotation string, legacy bool) (kind DestinationKind, err error) {
 	if v.raw == nil {
-		if n, ok := annotationOf(v.message(), annotation).(int8); ok { // the usual type
-			return kindOfNumber(int64(n)), nil
-		}
+		return kindFrom(annotationOf(v.message(), annotation), legacy), nil
 	}
-	if v.raw != nil {
-		if n, err := v.raw.annotationNumber(annotation); err != nil || n.kind == numberInteger {
-			return kindOfNumber(n.n), err
-		}
+	var r wire.Reader
+	if seekSymbol(&r, v.raw.MessageAnnotations, annotation) {
+		kind = readKind(&r, legacy)
 	}
-	a, err := v.annotation(annotation)
-	return kindFrom(&a), err
+	if r.Err() != nil {
+		return UnknownKind, v.raw.entryError(&r, SectionMessageAnnotations, annotation)
+	}
+	return kind, nil
 }
 
 // DeliveryMode returns JMSDeliveryMode; see [Header.JMSDeliveryMode]. A header decoded by go-amqp

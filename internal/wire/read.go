@@ -195,10 +195,10 @@ func (r *Reader) Null() bool {
 // Name reads one value of any type, like [Reader.Skip], and returns the unchecked bytes of a
 // symbol, or nil for other types.
 func (r *Reader) Name() []byte {
-	if b, at := r.b, r.off; len(b)-at > 1 && b[at] == codeSym8 {
-		if end := at + 2 + int(b[at+1]); end <= len(b) {
-			r.off = end
-			return b[at+2 : end : end]
+	if b, at := r.b, uint(r.off); at < uint(len(b)) && at+1 < uint(len(b)) && b[at] == codeSym8 {
+		if start, end := at+2, at+2+uint(b[at+1]); start < end && end <= uint(len(b)) {
+			r.off = int(end)
+			return b[start:end:end]
 		}
 	}
 	v := Reader{b: r.Value()}

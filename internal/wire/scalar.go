@@ -7,79 +7,83 @@ import (
 	"unicode/utf8"
 )
 
-// Scalar reads a value of any type [amqp 1.6]. bits is a boolean, an integer with its sign extended, a
-// char, a timestamp, or a float or double as a float64. data is a binary, text, uuid, decimal or array
-// of ubyte, and otherwise nil. Other values are skipped. After an error only the type is set.
-func (r *Reader) Scalar() (t Type, bits uint64, data []byte) {
-	b, at := r.b, uint(r.off)
-	if at >= uint(len(b)) {
-		r.short()
-		return None, 0, nil
+// Fixed reads a value that fits into 64 bits [amqp 1.6]: a null, a boolean, an integer with its sign
+// extended, a char, a timestamp, or a float or double as a float64. For any other value, and for a
+// malformed one, it reads nothing and returns None.
+func (r *Reader) Fixed() (Type, uint64) {
+	b := r.b
+	if uint(r.off) >= uint(len(b)) {
+		return None, 0
 	}
-	code := b[at]
-	t = typeOf(code)
-	n := uint(sizes[code])
-	if n >= size8 || at+n >= uint(len(b)) {
-		switch t {
-		case String, Symbol:
-			data = r.Text()
-		case Binary:
-			data = r.Binary()
-		case Array:
-			data = r.ubytes()
-		default:
-			r.Skip()
+	b = b[r.off:len(b):len(b)]
+	code := b[0]
+	t, n, bits := typeOf(code), int(sizes[code]), uint64(0)
+	switch {
+	case n == 1 && len(b) > 1:
+		if bits = uint64(b[1]); t >= Byte {
+			bits = uint64(int8(bits))
+		} else if t == Boolean && bits > 1 {
+			return None, 0
 		}
-		return t, 0, data
+	case n == 8 && len(b) > 8 && t != Decimal64:
+		bits = binary.BigEndian.Uint64(b[1:])
+	case n == 0 && t != List:
+		if code == codeTrue {
+			bits = 1
+		}
+	case n == 4 && len(b) > 4 && t != Decimal32:
+		switch bits = uint64(binary.BigEndian.Uint32(b[1:])); {
+		case t == Int:
+			bits = uint64(int32(bits))
+		case t == Float:
+			bits = math.Float64bits(float64(math.Float32frombits(uint32(bits))))
+		case t == Char && !utf8.ValidRune(rune(bits)):
+			return None, 0
+		}
+	case n == 2 && len(b) > 2:
+		if bits = uint64(binary.BigEndian.Uint16(b[1:])); t == Short {
+			bits = uint64(int16(bits))
+		}
+	default:
+		return None, 0
 	}
-	r.off = int(at + 1 + n)
-	switch code {
-	case codeTrue:
-		bits = 1
-	case codeUbyte, codeSmallUint, codeSmallUlong:
-		bits = uint64(b[at+1])
-	case codeByte, codeSmallInt, codeSmallLong:
-		bits = uint64(int8(b[at+1]))
-	case codeUshort:
-		bits = uint64(binary.BigEndian.Uint16(b[at+1:]))
-	case codeShort:
-		bits = uint64(int16(binary.BigEndian.Uint16(b[at+1:])))
-	case codeUint:
-		bits = uint64(binary.BigEndian.Uint32(b[at+1:]))
-	case codeInt:
-		bits = uint64(int32(binary.BigEndian.Uint32(b[at+1:])))
-	case codeUlong, codeLong, codeDouble, codeTimestamp:
-		bits = binary.BigEndian.Uint64(b[at+1:])
-	case codeFloat:
-		bits = math.Float64bits(float64(math.Float32frombits(binary.BigEndian.Uint32(b[at+1:]))))
-	case codeBoolean:
-		if bits = uint64(b[at+1]); bits > 1 {
-			r.Fail(int(at+1), errBoolean)
-			return Boolean, 0, nil
-		}
-	case codeChar:
-		if bits = uint64(binary.BigEndian.Uint32(b[at+1:])); !utf8.ValidRune(rune(bits)) {
-			r.Fail(int(at+1), errChar)
-			return Char, 0, nil
-		}
-	case codeUUID, codeDecimal32, codeDecimal64, codeDecimal128:
-		data = r.Since(int(at + 1))
-	}
-	return t, bits, data
+	r.off += 1 + n
+	return t, bits
 }
 
-// expect reports whether the next value has a type, and fails if not.
-func (r *Reader) expect(t Type) bool {
+// Scalar reads a value of any type. bits are those of [Reader.Fixed]. data is a binary, text, uuid or
+// array of ubyte, and otherwise nil. Other values are skipped. After an error only the type is set.
+func (r *Reader) Scalar() (t Type, bits uint64, data []byte) {
+	switch t = r.Next(); t {
+	case String, Symbol:
+		return t, 0, r.Text()
+	case Binary:
+		return t, 0, r.Binary()
+	case Array:
+		return t, 0, r.ubytes()
+	case UUID:
+		return t, 0, r.ElementData(r.code())
+	}
+	if t, bits := r.Fixed(); t != None {
+		return t, bits, nil
+	}
+	switch r.Skip(); t { // which fails first if bytes are missing
+	case Boolean:
+		r.Fail(r.off-1, errBoolean)
+	case Char:
+		r.Fail(r.off-4, errChar)
+	}
+	return t, 0, nil
+}
+
+// Bits is like Fixed, but fails for a value of another type and for a malformed one.
+func (r *Reader) Bits(t Type) uint64 {
 	if r.Next() != t {
 		r.failNext(t)
 	}
-	return r.err == nil
-}
-
-// bits returns the bits of a scalar that must have this type.
-func (r *Reader) bits(t Type) (bits uint64) {
-	if r.expect(t) {
-		_, bits, _ = r.Scalar()
+	got, bits := r.Fixed()
+	if got == None {
+		r.Scalar() // for its error
 	}
 	return bits
 }
@@ -87,15 +91,15 @@ func (r *Reader) bits(t Type) (bits uint64) {
 // These read a value of one type, and fail for any other. A timestamp is in milliseconds since
 // 1970-01-01 UTC.
 
-func (r *Reader) Ushort() uint16   { return uint16(r.bits(Ushort)) }
-func (r *Reader) Ulong() uint64    { return r.bits(Ulong) }
-func (r *Reader) Byte() int8       { return int8(r.bits(Byte)) }
-func (r *Reader) Short() int16     { return int16(r.bits(Short)) }
-func (r *Reader) Int() int32       { return int32(r.bits(Int)) }
-func (r *Reader) Long() int64      { return int64(r.bits(Long)) }
-func (r *Reader) Double() float64  { return math.Float64frombits(r.bits(Double)) }
-func (r *Reader) Char() rune       { return rune(r.bits(Char)) }
-func (r *Reader) Timestamp() int64 { return int64(r.bits(Timestamp)) }
+func (r *Reader) Ushort() uint16   { return uint16(r.Bits(Ushort)) }
+func (r *Reader) Ulong() uint64    { return r.Bits(Ulong) }
+func (r *Reader) Byte() int8       { return int8(r.Bits(Byte)) }
+func (r *Reader) Short() int16     { return int16(r.Bits(Short)) }
+func (r *Reader) Int() int32       { return int32(r.Bits(Int)) }
+func (r *Reader) Long() int64      { return int64(r.Bits(Long)) }
+func (r *Reader) Double() float64  { return math.Float64frombits(r.Bits(Double)) }
+func (r *Reader) Char() rune       { return rune(r.Bits(Char)) }
+func (r *Reader) Timestamp() int64 { return int64(r.Bits(Timestamp)) }
 
 // Boolean reads a boolean [amqp 1.6.2].
 func (r *Reader) Boolean() bool {
@@ -168,9 +172,10 @@ func (r *Reader) Decimal() []byte {
 
 // UUID reads a uuid [amqp 1.6.18].
 func (r *Reader) UUID() (u [16]byte) {
-	if r.expect(UUID) {
-		copy(u[:], r.ElementData(r.code()))
+	if c := r.code(); c != codeUUID {
+		r.wrong(c, UUID)
 	}
+	copy(u[:], r.take(len(u)))
 	return u
 }
 
@@ -200,12 +205,11 @@ func (r *Reader) Symbol() []byte {
 
 // Text reads a string or a symbol.
 func (r *Reader) Text() []byte {
-	if b, at := r.b, uint(r.off); at+1 < uint(len(b)) && (b[at] == codeStr8 || b[at] == codeSym8) {
-		if end := at + 2 + uint(b[at+1]); end <= uint(len(b)) {
-			if text := b[at+2 : end : end]; isASCII(text) { // the usual case
-				r.off = int(end)
-				return text
-			}
+	// Short ASCII is the usual case. The redundant conditions spare the compiler's bounds checks.
+	if b, at := r.b, uint(r.off); at < uint(len(b)) && at+1 < uint(len(b)) && (b[at] == codeStr8 || b[at] == codeSym8) {
+		if start, end := at+2, at+2+uint(b[at+1]); start < end && end <= uint(len(b)) && isASCII(b[start:end:end]) {
+			r.off = int(end)
+			return b[start:end:end]
 		}
 	}
 	if r.Next() == Symbol {
@@ -220,11 +224,17 @@ func IsASCII(s string) bool { return isASCII([]byte(s)) } // which does not copy
 // isASCII looks at eight bytes at a time. It is just small enough to be inlined.
 func isASCII(b []byte) bool {
 	var bits uint64
-	for ; len(b) > 8; b = b[8:] {
-		bits |= binary.LittleEndian.Uint64(b)
-	}
-	for _, c := range b {
-		bits |= uint64(c)
+	switch n := len(b); {
+	case n >= 8:
+		for bits = binary.LittleEndian.Uint64(b[n-8:]); len(b) > 8; b = b[8:] {
+			bits |= binary.LittleEndian.Uint64(b)
+		}
+	case n >= 4:
+		bits = uint64(binary.LittleEndian.Uint32(b) | binary.LittleEndian.Uint32(b[n-4:]))
+	default:
+		for _, c := range b {
+			bits |= uint64(c)
+		}
 	}
 	return bits&0x8080808080808080 == 0
 }
