@@ -3,6 +3,7 @@ package amqpjms
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"math"
 	"slices"
@@ -197,23 +198,14 @@ func appendRare(b []byte, what string, v any, depth int) ([]byte, error) {
 		return appendArray(b, what, wire.Float, v)
 	case []float64:
 		return appendArray(b, what, wire.Double, v)
+	case []amqp.UUID:
+		return appendArray(b, what, wire.UUID, v)
 	case [][]byte:
-		return appendArray(b, what, wire.Binary, v)
+		return appendSized(b, what, wire.Binary, v, nil)
 	case []string:
-		for _, s := range v {
-			if err := checkText(what, s); err != nil {
-				return b, err
-			}
-		}
-		return appendArray(b, what, wire.String, v)
+		return appendSized(b, what, wire.String, v, checkText)
 	case []amqp.Symbol:
-		texts := make([]string, len(v))
-		for i, s := range v {
-			if texts[i] = string(s); checkSymbol(what, texts[i]) != nil {
-				return b, checkSymbol(what, texts[i])
-			}
-		}
-		return appendArray(b, what, wire.Symbol, texts)
+		return appendSized(b, what, wire.Symbol, v, checkSymbol)
 	case []time.Time:
 		times := make([]int64, len(v))
 		for i, t := range v {
@@ -223,12 +215,6 @@ func appendRare(b []byte, what string, v any, depth int) ([]byte, error) {
 			}
 		}
 		return appendArray(b, what, wire.Timestamp, times)
-	case []amqp.UUID:
-		ids := make([][16]byte, len(v))
-		for i, id := range v {
-			ids[i] = id
-		}
-		return appendArray(b, what, wire.UUID, ids)
 	case []map[any]any:
 		start := len(b)
 		b = wire.BeginArray(b, wire.Map)
@@ -253,11 +239,25 @@ func appendRare(b []byte, what string, v any, depth int) ([]byte, error) {
 	return b, &ValueError{What: what, Value: amqpTypeName(v), Err: goamqp.ErrNoType}
 }
 
+// appendArray appends an array whose elements have a fixed size.
 func appendArray[T any](b []byte, what string, t wire.Type, elements []T) ([]byte, error) {
+	array, err := binary.Append(wire.BeginArray(b, t), binary.BigEndian, elements)
+	if err != nil {
+		return b, err
+	}
+	return endValue(array, len(b), what, wire.Array, len(elements))
+}
+
+// appendSized appends an array of binaries or text. check can be nil.
+func appendSized[T ~string | []byte](b []byte, what string, t wire.Type, elements []T, check func(what, text string) error) ([]byte, error) {
 	start := len(b)
 	b = wire.BeginArray(b, t)
 	for _, e := range elements {
-		if err := checkSize(what, len(b)-start); err != nil {
+		err := checkSize(what, len(b)-start+len(e))
+		if err == nil && check != nil {
+			err = check(what, string(e))
+		}
+		if err != nil {
 			return b, err
 		}
 		b = wire.AppendElement(b, e)
@@ -290,7 +290,7 @@ func tooLong(what string, n int) error {
 
 // checkString returns an error unless text can be written as a string.
 func checkString(what, text string) error {
-	if !wire.IsASCII(text) && !isText(text) {
+	if !isText(text) {
 		return wrongText(what, text)
 	}
 	return checkSize(what, len(text))

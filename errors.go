@@ -5,7 +5,6 @@ import (
 	"math"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
@@ -135,9 +134,7 @@ func wrongText(what, text string) error {
 }
 
 // isText reports whether text is a valid string.
-func isText(text string) bool {
-	return uint64(len(text)) <= math.MaxUint32 && (wire.IsASCII(text) || utf8.ValidString(text)) // the first is faster
-}
+func isText(text string) bool { return wire.IsText(text) }
 
 // checkSymbol returns an error unless text is a valid symbol [amqp 1.6.21].
 func checkSymbol(what, text string) error {

@@ -55,7 +55,6 @@ import (
 	"reflect"
 	"slices"
 	"time"
-	"unicode/utf8"
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/wire"
@@ -520,7 +519,7 @@ func (w Writer) id(name string, id any) *Fault {
 
 // checkText checks a string [amqp 1.6.20].
 func checkText(s string) *Fault {
-	if utf8.ValidString(s) {
+	if wire.IsText(s) {
 		return nil
 	}
 	return &Fault{Value: s, Err: ErrNotUTF8}
@@ -528,12 +527,10 @@ func checkText(s string) *Fault {
 
 // checkSymbol checks a symbol [amqp 1.6.21].
 func checkSymbol(s amqp.Symbol) *Fault {
-	for i := range len(s) {
-		if s[i] >= utf8.RuneSelf {
-			return &Fault{Value: s, Err: ErrNotASCII}
-		}
+	if wire.IsASCII(string(s)) {
+		return nil
 	}
-	return nil
+	return &Fault{Value: s, Err: ErrNotASCII}
 }
 
 // arrayKept reports whether go-amqp writes an array correctly.

@@ -215,95 +215,19 @@ func End(b []byte, start int, t Type, n int) []byte {
 	return b
 }
 
-// BeginArray starts an array of elements with a fixed size. Append them with [AppendElement] and
-// the like, then call [End].
-func BeginArray(b []byte, t Type) []byte { return append(Begin(b), arrayCode(t)) }
-
-// arrayCode returns the format code of an array's elements: the widest of their type, which fits
-// all of them.
-func arrayCode(t Type) byte {
-	switch t {
-	case Boolean:
-		return codeBoolean
-	case Byte:
-		return codeByte
-	case Ubyte:
-		return codeUbyte
-	case Short:
-		return codeShort
-	case Ushort:
-		return codeUshort
-	case Int:
-		return codeInt
-	case Uint:
-		return codeUint
-	case Long:
-		return codeLong
-	case Ulong:
-		return codeUlong
-	case Float:
-		return codeFloat
-	case Double:
-		return codeDouble
-	case Timestamp:
-		return codeTimestamp
-	case UUID:
-		return codeUUID
-	case String:
-		return codeStr32
-	case Symbol:
-		return codeSym32
-	case Binary:
-		return codeVbin32
-	case Map:
-		return codeMap32
+// BeginArray starts an array with the widest encoding of a type, which fits all elements. Append their
+// data, by [AppendElement] if it has a size, then call [End].
+func BeginArray(b []byte, t Type) []byte {
+	code := byte(codeArray32)
+	for typeOf(code) != t { // wider encodings have higher codes
+		code--
 	}
-	panic("wire: no array of " + t.String())
+	return append(Begin(b), code)
 }
 
-// AppendElement appends the data of an array element, as wide as [BeginArray] declares. It panics
-// at 4 GiB.
-func AppendElement(b []byte, v any) []byte {
-	variable := func(n int) []byte {
-		if uint64(n) > math.MaxUint32 {
-			panic("wire: value of 4 GiB or more")
-		}
-		return binary.BigEndian.AppendUint32(b, uint32(n))
-	}
-	switch v := v.(type) {
-	case bool:
-		if v {
-			return append(b, 1)
-		}
-		return append(b, 0)
-	case int8:
-		return append(b, byte(v))
-	case uint8:
-		return append(b, v)
-	case int16:
-		return binary.BigEndian.AppendUint16(b, uint16(v))
-	case uint16:
-		return binary.BigEndian.AppendUint16(b, v)
-	case int32:
-		return binary.BigEndian.AppendUint32(b, uint32(v))
-	case uint32:
-		return binary.BigEndian.AppendUint32(b, v)
-	case int64: // or timestamp
-		return binary.BigEndian.AppendUint64(b, uint64(v))
-	case uint64:
-		return binary.BigEndian.AppendUint64(b, v)
-	case float32:
-		return binary.BigEndian.AppendUint32(b, math.Float32bits(v))
-	case float64:
-		return binary.BigEndian.AppendUint64(b, math.Float64bits(v))
-	case [16]byte:
-		return append(b, v[:]...)
-	case string:
-		return append(variable(len(v)), v...)
-	case []byte:
-		return append(variable(len(v)), v...)
-	}
-	panic("wire: no element")
+// AppendElement appends a binary or text of less than 4 GiB to an array.
+func AppendElement[T ~[]byte | ~string](b []byte, v T) []byte {
+	return append(binary.BigEndian.AppendUint32(b, uint32(len(v))), v...)
 }
 
 // BeginElement starts an array element that is a map. [EndElement] ends it.

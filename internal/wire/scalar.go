@@ -218,6 +218,11 @@ func (r *Reader) Text() []byte {
 	return r.String()
 }
 
+// IsText reports whether s is a valid string [amqp 1.6.20].
+func IsText(s string) bool {
+	return uint64(len(s)) <= math.MaxUint32 && (IsASCII(s) || utf8.ValidString(s)) // the first is faster
+}
+
 // IsASCII reports whether s is ASCII.
 func IsASCII(s string) bool { return isASCII([]byte(s)) } // which does not copy
 
