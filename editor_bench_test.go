@@ -39,10 +39,23 @@ func BenchmarkEditor(b *testing.B) {
 			Value:                 text,
 		}, nil
 	}
+	subject, group := "order", "customer-4711"
+	// The least that setters can do if they never write to a map or struct of the message. It checks nothing.
+	copiesOnly := func() (*amqp.Message, error) {
+		m := &amqp.Message{Annotations: amqp.Annotations{AnnotationMessageKind: int8(5)}, Value: text}
+		editProperties(m, func(p *amqp.MessageProperties) { p.CorrelationID = correlation.Value() })
+		editProperties(m, func(p *amqp.MessageProperties) { p.Subject = &subject })
+		editProperties(m, func(p *amqp.MessageProperties) { p.GroupID = &group })
+		m.ApplicationProperties = map[string]any{"region": "north", "count": int32(3), "urgent": true}
+		m.Annotations = amqp.Annotations{AnnotationDestination: int8(0), AnnotationMessageKind: int8(5)}
+		s.setFields(m, &Body{})
+		return m, nil
+	}
 	marshalling := func(build func() (*amqp.Message, error)) func(*testing.B) {
 		requireAlike(b, build, literal)
 		return calling(func() error { _, err := must(build()).MarshalBinary(); return err })
 	}
 	besideGoAMQP(b, "Editor, Apply and MarshalBinary/SetProperties", marshalling(together), marshalling(literal))
+	measure(b, "Editor, Apply and MarshalBinary/SetProperties", "copies-only", marshalling(copiesOnly))
 	besideGoAMQP(b, "Editor, Apply and MarshalBinary/SetProperty", marshalling(singly), marshalling(literal))
 }

@@ -111,13 +111,7 @@ func (e Editor) SetBody(m *amqp.Message, b Body) {
 }
 
 // nonEmpty returns a field for go-amqp, nil for "".
-func nonEmpty(s string) *string {
-	if s == "" {
-		return nil
-	}
-	own := s // only this branch allocates
-	return &own
-}
+func nonEmpty(s string) *string { return Opt[string]{s, s != ""}.pointer() }
 
 // editProperties edits a copy of the properties, which messages can share. It sets them to nil if
 // all are unset, as go-amqp would send an empty section.
@@ -192,23 +186,23 @@ func (e Editor) SetReplyTo(m *amqp.Message, d Destination) error {
 
 // SetType sets JMSType, or removes it if unset. Invalid UTF-8 is an error.
 func (e Editor) SetType(m *amqp.Message, jmsType Opt[string]) error {
-	subject, err := textField("type", jmsType)
-	if err == nil {
-		editProperties(m, func(p *amqp.MessageProperties) { p.Subject = subject })
-	}
-	return err
+	return editText(m, "type", jmsType, func(p *amqp.MessageProperties, text *string) { p.Subject = text })
 }
 
-// textField returns a string field for go-amqp.
-func textField(what string, text Opt[string]) (*string, error) {
-	s, ok := text.Get()
-	if !ok {
-		return nil, nil
+// editText is editProperties for a string field, whose text shares the allocation of the copy.
+func editText(m *amqp.Message, what string, text Opt[string], edit func(*amqp.MessageProperties, *string)) error {
+	err := checkText(what, text.v)
+	if !text.ok {
+		editProperties(m, func(p *amqp.MessageProperties) { edit(p, nil) })
+	} else if err == nil {
+		own := &struct {
+			properties amqp.MessageProperties
+			text       string
+		}{*propertiesOf(m), text.v}
+		m.Properties = &own.properties
+		edit(m.Properties, &own.text)
 	}
-	if err := checkText(what, s); err != nil {
-		return nil, err
-	}
-	return &s, nil
+	return err
 }
 
 // SetCorrelationID sets JMSCorrelationID. The zero ID removes it.
@@ -218,14 +212,9 @@ func (e Editor) SetCorrelationID(m *amqp.Message, id ID) {
 
 // SetGroup sets JMSXGroupID and JMSXGroupSeq, or removes them if unset. Invalid UTF-8 is an error.
 func (e Editor) SetGroup(m *amqp.Message, id Opt[string], seq Opt[int32]) error {
-	groupID, err := textField("group id", id)
-	if err != nil {
-		return err
-	}
-	editProperties(m, func(p *amqp.MessageProperties) {
-		p.GroupID, p.GroupSequence = groupID, groupSequence(seq).pointer()
+	return editText(m, "group id", id, func(p *amqp.MessageProperties, text *string) {
+		p.GroupID, p.GroupSequence = text, groupSequence(seq).pointer()
 	})
-	return nil
 }
 
 // SetProperty sets a property; see [Editor.SetProperties].

@@ -417,7 +417,8 @@ func (o Opt[T]) pointer() *T {
 	if !o.ok {
 		return nil
 	}
-	return &o.v
+	own := o.v // only this branch allocates
+	return &own
 }
 
 // Body decodes and returns the whole body. [View.Text] and the like decode only what they need. For

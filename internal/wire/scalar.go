@@ -185,7 +185,7 @@ func (r *Reader) Binary() []byte { return r.variable(codeVbin8) }
 // String reads a string, valid UTF-8 [amqp 1.6.20].
 func (r *Reader) String() []byte {
 	b := r.variable(codeStr8)
-	if !isASCII(b) && !utf8.Valid(b) { // ASCII, as most are, is told faster
+	if !utf8.Valid(b) {
 		r.Fail(r.off-len(b), errUTF8)
 		return nil
 	}
@@ -220,7 +220,7 @@ func (r *Reader) Text() []byte {
 
 // IsText reports whether s is a valid string [amqp 1.6.20].
 func IsText(s string) bool {
-	return uint64(len(s)) <= math.MaxUint32 && (IsASCII(s) || utf8.ValidString(s)) // the first is faster
+	return uint64(len(s)) <= math.MaxUint32 && (len(s) <= 64 && IsASCII(s) || utf8.ValidString(s)) // IsASCII is faster for short text
 }
 
 // IsASCII reports whether s is ASCII.
