@@ -288,7 +288,7 @@ const endsConsumers = ": accepted, and then closes the connection of every consu
 func (c *checker) annotationKeys(section []byte, in string) {
 	var r wire.Reader
 	outer, n := enterMap(&r, section)
-	seen := keys{}
+	seen, null := keys{}, keys{}
 	for range n {
 		key, value := RawValue(r.Value()), r.Next()
 		if r.Skip(); r.Err() != nil {
@@ -302,7 +302,8 @@ func (c *checker) annotationKeys(section []byte, in string) {
 				continue
 			}
 			c.key(seen, name, in, readSectionKeys)
-			if in == "message-annotations" && value == wire.Null {
+			if in == "message-annotations" && value == wire.Null && !null[string(name)] {
+				null[string(name)] = true
 				c.each(in, quote(name)+" is null"+endsConsumers, (*Peer).failsOnNullAnnotation)
 			}
 			if in != "footer" && !bytes.HasPrefix(name, []byte("x-")) {
@@ -667,7 +668,9 @@ func (c *checker) brokerProperties() {
 		}
 	}
 	for _, p := range &brokerAnnotations {
-		if v, _ := c.m.Annotation(p.name); v != nil {
+		if v, err := c.m.Annotation(p.name); err != nil {
+			break // already reported
+		} else if v != nil {
 			c.defect("annotation "+p.name, p.product, p.effect)
 		}
 	}

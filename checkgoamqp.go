@@ -53,20 +53,20 @@ func (s *Section) place() string {
 // well-formed values of limited depth, because others can exhaust its stack or memory.
 func (c *checker) askGoAMQP() {
 	var in, what string
-	safe := true
+	safe, scratch := true, new(amqp.Message)
 	for s := range c.m.Sections() {
 		switch {
 		case s.Kind == SectionHeader || s.Kind == SectionProperties || s.Kind == SectionData: // checked in full
 		case c.invalid[s.place()] || !c.wellFormed(&s):
 			safe = false
 		case !c.undecoded:
-			if failure := goAMQPFailure(s.Bytes); failure != "" {
+			if failure := goAMQPFailure(scratch, s.Bytes); failure != "" {
 				in, what = s.place(), failure
 			}
 		}
 	}
 	// go-amqp refuses some arrays only if few bytes follow them, so the whole message decides.
-	if what != "" && (!safe || len(c.invalid) > 0 || goAMQPFailure(c.m.msg) != "") {
+	if what != "" && (!safe || len(c.invalid) > 0 || goAMQPFailure(scratch, c.m.msg) != "") {
 		c.undecodable(in, what)
 	}
 }
@@ -74,13 +74,12 @@ func (c *checker) askGoAMQP() {
 // wellFormed reports whether everything inside a section can be read, and adds a problem if not.
 func (c *checker) wellFormed(s *Section) bool {
 	r := wire.NewReader(s.Value)
-	start := r
 	switch r.Walk(); {
 	case r.Err() == nil:
 		return true
 	case errors.As(r.Err().Err, new(wire.ZeroWidthError)):
 		c.undecodable(s.place(), r.Err().Err.Error()+harmsLink)
-	case start.TooDeep(0):
+	case r.Err().Err == wire.ErrTooDeep:
 		c.add(s.place(), whoGoAMQP, "nested more than "+strconv.Itoa(wire.MaxDepth)+" deep, and not checked: such a value can overflow the stack")
 	default:
 		c.add(s.place(), whoAMQP, r.Err().Err.Error())
@@ -89,13 +88,14 @@ func (c *checker) wellFormed(s *Section) bool {
 }
 
 // goAMQPFailure describes how go-amqp fails to decode sections, or returns "".
-func goAMQPFailure(sections []byte) (what string) {
+func goAMQPFailure(scratch *amqp.Message, sections []byte) (what string) {
 	defer func() {
 		if recover() != nil {
 			what = "cannot be decoded" + harmsProgram
 		}
 	}()
-	if err := new(amqp.Message).UnmarshalBinary(sections); err != nil {
+	*scratch = amqp.Message{}
+	if err := scratch.UnmarshalBinary(sections); err != nil {
 		return "cannot be decoded (" + quote(err.Error()) + ")" + harmsLink
 	}
 	return ""

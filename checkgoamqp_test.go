@@ -147,3 +147,12 @@ func TestCheckDoesNotBlameAMQPForOurLimit(t *testing.T) {
 	problems := Check(encoded(t, `00 53 70 c0 02 01 41 00 53 77 e0 02 21 44`), BrokerJ())
 	require.Equal(t, []Problem{{"body", "go-amqp", "too many array elements of zero width: got 33, want at most 32: ends the link"}}, problems)
 }
+
+func TestCheckDoesNotAllocateForEachDuplicate(t *testing.T) {
+	allocations := func(n int) float64 {
+		pair := wire.AppendNull(wire.AppendSymbol(nil, "x-a"))
+		msg := wire.AppendMap(wire.AppendDescriptor(nil, uint64(SectionMessageAnnotations)), n, bytes.Repeat(pair, n))
+		return testing.AllocsPerRun(3, func() { Check(msg, Peer{}) })
+	}
+	require.Less(t, allocations(1000), 2*allocations(10))
+}

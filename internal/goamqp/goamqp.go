@@ -69,7 +69,7 @@ const MaxElements = 65536
 
 // Reasons why go-amqp cannot write a value.
 var (
-	ErrTooDeep    = errors.New("nested too deep")
+	ErrTooDeep    = wire.ErrTooDeep
 	ErrNotWritten = errors.New("go-amqp cannot write it")
 	ErrNil        = errors.New("go-amqp cannot write it: nil")
 	ErrNoType     = errors.New("not an AMQP type")

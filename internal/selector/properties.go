@@ -166,8 +166,12 @@ func (f *frame) key(r *wire.Reader) int32 {
 // read reads the AMQP value at an offset of b, and returns its end. A malformed value is Broken. If
 // its end is unknown, r has an error.
 func read(v *Value, r *wire.Reader, b []byte, at int) int {
-	r.Reset(b, at)
-	if *v = Of(r.Scalar()); r.Err() != nil {
+	if r.Reset(b, at); r.Next() == wire.String { // the usual type
+		*v = OfText(r.Text())
+	} else {
+		*v = Of(r.Scalar())
+	}
+	if r.Err() != nil {
 		r.Reset(b, at)
 		r.Skip()
 		*v = OfBroken()

@@ -22,8 +22,10 @@ type Error struct {
 func (e *Error) Error() string { return fmt.Sprintf("byte %d: %v", e.Offset, e.Err) }
 func (e *Error) Unwrap() error { return e.Err }
 
+// ErrTooDeep is the error for nesting beyond MaxDepth.
+var ErrTooDeep = errors.New("nested too deep")
+
 var (
-	errDepth     = errors.New("nested too deep")
 	errUTF8      = errors.New("string is not valid UTF-8")
 	errASCII     = errors.New("symbol is not ASCII")
 	errChar      = errors.New("char is not a Unicode scalar value")
@@ -325,7 +327,7 @@ func (r *Reader) enterRare(code byte) (outer Outer, n int) {
 	switch b := r.b[r.off:]; {
 	case len(b) > 0 && b[0] == codeList0 && code == codeList8:
 		if r.depth == MaxDepth {
-			r.Fail(r.off, errDepth)
+			r.Fail(r.off, ErrTooDeep)
 			return 0, 0
 		}
 		outer = Outer(len(r.b))
@@ -346,7 +348,7 @@ func (r *Reader) enterRare(code byte) (outer Outer, n int) {
 func (r *Reader) noEntry(start, size int) (Outer, int) {
 	switch {
 	case r.depth >= MaxDepth:
-		r.Fail(r.off, errDepth)
+		r.Fail(r.off, ErrTooDeep)
 	case size > len(r.b)-start || size < 0:
 		r.short()
 	default:
@@ -447,7 +449,7 @@ func (r *Reader) constructor(n, count int) []byte {
 	start := r.off
 	for described := 1; r.Next() == Described; described++ {
 		if described+r.depth > MaxDepth {
-			r.Fail(r.off, errDepth)
+			r.Fail(r.off, ErrTooDeep)
 			break
 		}
 		r.off++

@@ -1110,7 +1110,7 @@ func TestDepthAfterLeave(t *testing.T) {
 	leave := map[string]func(*Reader, Outer){"Leave": (*Reader).Leave, "LeaveEarly": (*Reader).LeaveEarly}
 	for _, sibling := range []string{"45", "c0 01 00", "d0 00000004 00000000", "c1 01 00", "e0 02 00 40"} {
 		for name, leave := range leave {
-			for nested, want := range map[int]error{MaxDepth: nil, MaxDepth + 1: errDepth} {
+			for nested, want := range map[int]error{MaxDepth: nil, MaxDepth + 1: ErrTooDeep} {
 				in := append(x(times(100, sibling)), nest(0xc0, nested-1, x("45"))...)
 				r := NewReader(in)
 				for range 100 {
@@ -1150,7 +1150,7 @@ func TestMaxDepthOfArrays(t *testing.T) {
 		r = NewReader(bad)
 		walk(&r, 0)
 		require.NotNilf(t, r.Err(), "%x", bad)
-		require.ErrorIs(t, r.Err(), errDepth)
+		require.ErrorIs(t, r.Err(), ErrTooDeep)
 	}
 	// A list in an array counts both.
 	ok := nest(0xc0, MaxDepth-2, x("e0 02 01 45"))
@@ -1159,7 +1159,7 @@ func TestMaxDepthOfArrays(t *testing.T) {
 	require.Nil(t, r.Err())
 	r = NewReader(nest(0xc0, 1, ok))
 	walk(&r, 0)
-	require.ErrorIs(t, r.Err(), errDepth)
+	require.ErrorIs(t, r.Err(), ErrTooDeep)
 }
 
 // Described values and descriptors may be nested to any depth, except in the constructor of an

@@ -8,13 +8,14 @@ func (r *Reader) Walk() {
 		return
 	}
 	if r.depth >= MaxDepth {
-		r.Fail(r.off, errDepth)
+		r.Fail(r.off, ErrTooDeep)
 		return
 	}
 	r.off++
 	r.depth++
-	r.Walk() // the descriptor
-	r.Walk()
+	if r.Walk(); r.err == nil { // the descriptor, and then the value
+		r.Walk()
+	}
 	r.depth--
 }
 
@@ -43,7 +44,7 @@ func (r *Reader) walkData(code byte) {
 // enterData enters a list, map or array at its size, and returns its count.
 func (r *Reader) enterData(code byte) (outer Outer, n int) {
 	if r.depth >= MaxDepth {
-		r.Fail(r.off, errDepth)
+		r.Fail(r.off, ErrTooDeep)
 	}
 	size := r.size(code)
 	if size > r.Len() {
