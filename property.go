@@ -309,9 +309,9 @@ func (v View) hidden(name string) bool {
 // properties are an error, a *[WireError]. Some of the names cannot be set, so copy a message with
 // [View.Parts].
 func (v View) PropertyNames() ([]string, error) {
-	var names []string
+	names := make([]string, 0, len(jmsFields))
 	for i := range jmsFields {
-		if f := &jmsFields[i]; f.listed && f.read(v).exists {
+		if f := &jmsFields[i]; f.listed {
 			names = append(names, f.name)
 		}
 	}
@@ -319,13 +319,13 @@ func (v View) PropertyNames() ([]string, error) {
 		if name == "" && p.err != nil {
 			return nil, p.err
 		}
-		if f := fieldOf(name); f != nil && !f.read(v).exists || v.hidden(name) {
-			continue
-		}
 		names = append(names, name)
 	}
 	slices.Sort(names)
-	return slices.Compact(names), nil
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
+		f := fieldOf(name)
+		return f != nil && !f.read(v).exists || v.hidden(name)
+	}), nil
 }
 
 // CheckPropertyName returns an error, a *[ValueError], unless name is a valid name of a JMS

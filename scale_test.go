@@ -1,6 +1,7 @@
 package amqpjms
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -163,4 +164,12 @@ func TestMemoryGrowsLinearly(t *testing.T) {
 	for name := range small {
 		assert.Less(t, allocated(name, large[name]), 30*allocated(name, small[name])+64<<10, name)
 	}
+}
+
+func TestPropertyNamesReadAFieldOnce(t *testing.T) {
+	const n = 200
+	pair := wire.AppendNull(wire.AppendString(nil, "JMS_AMQP_TYPED_ENCODING"))
+	msg := wire.AppendMap(wire.AppendDescriptor(nil, uint64(SectionApplicationProperties)), n, bytes.Repeat(pair, n))
+	v := Consumer{}.ViewRaw(parseRaw(t, append(msg, strings.Repeat("\x00\x53\x75\xa0\x00", n)...)), sentAt())
+	require.Less(t, testing.AllocsPerRun(1, func() { must(v.PropertyNames()) }), 2.0*n, "each reading of the body allocates")
 }
