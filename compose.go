@@ -77,13 +77,18 @@ func (m *Message) setFields(f *fieldSettings) {
 
 // Append appends an encoded message to dst, ready to be sent. It has the same content as with
 // [Stamp.Apply] and go-amqp, in the smallest encodings and a fixed order. The stamp is from
-// [Producer.Stamp], and the body is the result of [Body.Outgoing]. It suits the peers of both the
-// Editor and the stamp. If the Editor has no Peer, the reply-to is an address of the stamp's.
+// [Producer.Stamp], and the body is the result of [Body.Outgoing]. The body suits the peers of both
+// the Editor and the stamp. The stamp alone decides the address and the delay, and also the reply-to's
+// address if the Editor has no Peer. dst must not overlap m, which after [View.Parts] can alias the
+// received bytes.
 //
 // Errors, of type *[ValueError], are those of Apply and of the Editor's setters, and duplicate
 // names; on error it returns dst unchanged. It allocates to grow dst, and for maps, prefixes of
 // reply-to, properties that set fields, escaped names, and more than 32 names in a section.
 func (e Editor) Append(dst []byte, s Stamp, m *Message) ([]byte, error) {
+	if m == nil {
+		return dst, invalid("message", "nil", "want a Message")
+	}
 	hasFields := false
 	for i := range m.Properties {
 		hasFields = hasFields || m.Properties[i].setsField()

@@ -2,10 +2,12 @@ package amqpjms
 
 import (
 	"fmt"
+	"maps"
 	"strconv"
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
 // A Forwarder forwards messages from one peer to another. The zero Forwarder works for unknown
@@ -68,12 +70,13 @@ func (h Header) forwarded(nodeDefault DeliveryMode) Header {
 // Append appends a copy of an encoded message to dst, as forwarded now. It makes durable explicit
 // ([Header.Explicit]), removes first-acquirer, delivery-count and delivery annotations, and
 // replaces the delay by its end ([Forwarder.To]). Like [Stamp.Apply], it removes stale properties of
-// brokers. The rest keeps its encoding. The ttl does not change; see [Header.LowerTTL].
+// brokers, and nulls that end the next peer's receivers: annotations for RabbitMQ, and the body with
+// Peer.NoNullBody. The rest keeps its encoding, also addresses. The ttl does not change; see [Header.LowerTTL].
 //
 // On error, a *[WireError] or *[ValueError], it returns dst unchanged: for a malformed message or
 // delay, a relative delay without a creation-time, and a delay that is not over if the next peer
-// cannot delay. dst must not overlap msg. Without a delay or stale properties it allocates only to
-// grow dst.
+// cannot delay. dst must not overlap msg. Without a delay, stale properties or such nulls it
+// allocates only to grow dst.
 func (f Forwarder) Append(dst, msg []byte, now time.Time) ([]byte, error) {
 	var m RawMessage
 	if err := m.Parse(msg); err != nil {
@@ -97,7 +100,28 @@ func (f Forwarder) Append(dst, msg []byte, now time.Time) ([]byte, error) {
 		past := m.traces().history(&f.To, !delay.Due(now))
 		c.Annotations, c.ApplicationProperties = m.appendOutdated(c.Annotations, c.ApplicationProperties, past)
 	}
+	if f.To.failsOnNullAnnotation() {
+		if nulls := m.nullAnnotations(); nulls != nil {
+			c.Annotations = append(nulls, c.Annotations...)
+		}
+	}
+	if f.To.NoNullBody {
+		c.Annotations = f.removeNullBody(&m, c.Annotations)
+	}
 	return c.appendTo(dst, &m)
+}
+
+// removeNullBody is adaptEmptyBody for an encoded null. It appends the annotation that keeps the kind.
+func (f *Forwarder) removeNullBody(m *RawMessage, annotations []Entry) []Entry {
+	r := wire.NewReader(m.Body)
+	if r.Len() == 0 || readSection(&r) != SectionAMQPValue || !r.Null() {
+		return annotations
+	}
+	kind, _ := m.kindAnnotation() // the Change reports malformed annotations
+	b := Body{Annotation: kind, Value: amqp.Null{}}.Outgoing(f.To)
+	sections, _ := b.appendSections(nil, 0) // none, or empty data
+	m.Body = append(sections, r.Remaining()...)
+	return append(annotations, Entry{AnnotationMessageKind, b.Annotation})
 }
 
 // Forward returns a message that forwards m now, by the rules of [Forwarder.Append]. It shares most
@@ -129,6 +153,12 @@ func (f Forwarder) Forward(m *amqp.Message, now time.Time) (*amqp.Message, error
 		Value:                 m.Value,
 		Sequence:              m.Sequence,
 		Footer:                m.Footer,
+	}
+	if f.To.failsOnNullAnnotation() { // delayedAnnotations has made a copy
+		maps.DeleteFunc(out.Annotations, func(_, value any) bool { return ValueOf("", value).IsNull() })
+		if len(out.Annotations) == 0 && len(m.Annotations) > 0 {
+			out.Annotations = nil
+		}
 	}
 	f.adaptEmptyBody(out)
 	if byProperty {
@@ -174,4 +204,15 @@ func delayedAnnotations(a amqp.Annotations, delay DelayRequest) amqp.Annotations
 			}
 		}
 	})
+}
+
+// nullAnnotations returns the entries of a Change that remove the message annotations that are null.
+func (m *RawMessage) nullAnnotations() (entries []Entry) {
+	var r wire.Reader
+	for _, n := enterMap(&r, m.MessageAnnotations); n > 0 && r.Err() == nil; n-- {
+		if name, ok := RawValue(r.Value()).text(wire.Symbol); RawValue(r.Value()).isNull() && ok {
+			entries = append(entries, Entry{Name: string(name)})
+		}
+	}
+	return entries
 }

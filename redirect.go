@@ -101,17 +101,6 @@ func (m *RawMessage) appendRedirected(dst []byte, c Change, peer Peer, to Destin
 	return c.AppendTo(dst, &redirected)
 }
 
-// nullAnnotations returns the entries of a Change that remove the message annotations that are null.
-func (m *RawMessage) nullAnnotations() (entries []Entry) {
-	var r wire.Reader
-	for _, n := enterMap(&r, m.MessageAnnotations); n > 0 && r.Err() == nil; n-- {
-		if name, ok := RawValue(r.Value()).text(wire.Symbol); RawValue(r.Value()).isNull() && ok {
-			entries = append(entries, Entry{Name: string(name)})
-		}
-	}
-	return entries
-}
-
 // checksUserID reports whether the peer may refuse a message with the user-id of another connection.
 func (p *Peer) checksUserID() bool {
 	return p.isRabbitMQ() || p.Product == productBrokerJ

@@ -2,6 +2,7 @@ package amqpjms
 
 import (
 	"cmp"
+	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -186,4 +187,38 @@ func TestForwarderAppendAgreesWithForward(t *testing.T) {
 func withoutBody(t *testing.T, b []byte) []byte {
 	c := Change{Annotations: []Entry{{Name: AnnotationMessageKind}}, ApplicationProperties: []Entry{{Name: propertyCompressed}, {Name: propertyLargeSize}}}
 	return must(c.AppendTo(nil, parseRaw(t, b[:len(b)-len(parseRaw(t, b).Body)])))
+}
+
+func TestForwarderRemovesNullsThatEndReceivers(t *testing.T) {
+	const header, kind = "005370c0020142", "005372c11702a312782d6f70742d6a6d732d6d73672d74797065"
+	for _, row := range []struct {
+		rule     string
+		to       Peer
+		in, want string
+	}{
+		{"annotation for RabbitMQ", RabbitMQ(), "005372c10702a303782d6140" + "005377a10178", "005377a10178"},
+		{"annotation for others", Artemis(), "005372c10702a303782d6140" + "005377a10178", "005372c10702a303782d6140" + "005377a10178"},
+		{"text for Service Bus", ServiceBus(), "00537740", kind + "5105"},
+		{"bytes for Service Bus", ServiceBus(), kind + "5103" + "00537740", kind + "5103" + "005375a000"},
+		{"the footer stays", ServiceBus(), "00537740" + "005378c10702a303782d6141", kind + "5105" + "005378c10702a303782d6141"},
+		{"body for others", Artemis(), "00537740", "00537740"},
+	} {
+		t.Run(row.rule, func(t *testing.T) {
+			f, in := Forwarder{To: row.to}, must(hex.DecodeString(row.in))
+			got := must(f.Append(nil, in, sentAt()))
+			require.Equal(t, header+row.want, hex.EncodeToString(got))
+
+			m := must(unmarshal(in))
+			if m.Value == nil { // go-amqp drops the null
+				m.Value = amqp.Null{}
+			}
+			requireSameMessage(t, golden.Case{}, got, must(must(f.Forward(m, sentAt())).MarshalBinary()))
+			require.Equal(t, must(unmarshal(in)).Annotations, m.Annotations, "the original does not change")
+		})
+	}
+}
+
+func TestAppendRefusesNil(t *testing.T) {
+	_, err := Editor{}.Append(nil, Stamp{}, nil)
+	require.ErrorAs(t, err, new(*ValueError))
 }
