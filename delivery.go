@@ -46,7 +46,8 @@ type Producer struct {
 // [Stamp.ApplicationProperties] and [Body.Outgoing]. Stamps can be compared with ==.
 //
 // [View.Parts] returns the Stamp of a received message, to write it again as it was. To write it for
-// another peer or destination, make a new Stamp: Address and Header belong to the earlier delivery.
+// another peer or destination, set those and clear Address. A delay needs both DeliveryDelay and
+// DeliveryTime.
 type Stamp struct {
 	Peer        Peer // receiver of the message
 	Header      Header

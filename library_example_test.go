@@ -81,3 +81,28 @@ func Example_clientLibrary() {
 	// MapMessage map[article:4711 price:42.5] <nil>
 	// topic archive true true <nil>
 }
+
+// A gateway writes a message for another broker, and keeps its id, priority, expiration and delay.
+func ExampleView_Parts_gateway() {
+	order := Letter{Message: *amqpjms.NewText("two apples")}
+	encoded, err := order.Send(amqpjms.Producer{Peer: amqpjms.ActiveMQ(), Destination: amqpjms.Queue.Named("in"), Priority: amqpjms.Some[uint8](9)}, time.Now())
+	if err != nil {
+		log.Fatal(err)
+	}
+	l, err := Decode(encoded, amqpjms.Consumer{Peer: amqpjms.ActiveMQ()})
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	s := l.Stamp
+	s.Peer, s.Destination, s.Address, s.UserID = amqpjms.RabbitMQ(), amqpjms.Queue.Named("out"), "", ""
+	s.Header = amqpjms.Header{Mode: s.Header.Mode, Priority: s.Header.Priority, TTL: s.Header.TTL}
+	encoded, err = amqpjms.Editor{}.Append(nil, s, &l.Message)
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	l, err = Decode(encoded, amqpjms.Consumer{Peer: amqpjms.RabbitMQ()})
+	fmt.Println(l.Stamp.Address, l.Stamp.Header.Priority, l.Stamp.MessageID == order.Stamp.MessageID, err)
+	// Output: /queues/out 9 true <nil>
+}

@@ -17,9 +17,10 @@ import (
 //
 // A property or annotation of a JMS type is a plain Go value. One of another type, or with a name
 // that an [Editor] would refuse, is a [Value]; [ValueOf] reads both. Bytes and Values can alias the
-// message. Delivery annotations, the footer, and annotations with a number as key are left out. If
-// the consumer's Peer cannot write the message's delay, that of the Stamp has the form it came in.
-// The strings of an encoded message share one allocation: clone one that you keep for long.
+// message. The strings of an encoded message share one allocation: clone one that you keep for long.
+// If the consumer's Peer cannot write the message's delay, that of the Stamp has a form that can.
+// Delivery annotations, the footer, and annotations whose key is not a symbol are left out;
+// docs/libraries.md lists what else Append does not restore.
 //
 // The Message keeps what brokers route and deduplicate by, such as Artemis's _AMQ_DUPL_ID. To pass a
 // message on to another destination, use [Client.Forward], which removes that.
@@ -250,8 +251,10 @@ func (p *pending) setTimes(s *Stamp, received time.Time) (err error) {
 	}
 	if s.DeliveryTime > s.Timestamp {
 		s.DeliveryDelay = int64(min(uint64(s.DeliveryTime-s.Timestamp), math.MaxInt64))
-		if form := s.Peer.Delay; !form.written() || delayForms[form].relative && s.Timestamp == 0 {
-			s.Peer.Delay = p.delays.form
+		for _, form := range [...]DelayForm{s.Peer.Delay, p.delays.form, DelayAbsolute} {
+			if s.Peer.Delay = form; form.written() && (!delayForms[form].relative || s.Timestamp != 0) {
+				break
+			}
 		}
 	}
 	s.Expiration, err = expiration(p.expiry, s.Header.TTL, received)
@@ -313,8 +316,8 @@ func firstOfEach(entries []Entry) []Entry {
 	return entries
 }
 
-// stringOf returns bytes as a string. They must be in the copy that pending.read makes, where nothing
-// else refers to them.
+// stringOf returns bytes as a string. They must be in the copy that pending.read makes, and outside of
+// the Values in it, whose bytes a caller can change.
 func stringOf(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 // cutID is readID for that copy, into an id that is zero.

@@ -321,3 +321,26 @@ func TestPartsRefusesWhatGoAMQPLetsThrough(t *testing.T) {
 		}
 	}
 }
+
+func TestPartsKeepADelayFromTimestampZero(t *testing.T) {
+	s, m, err := View{Message: &amqp.Message{
+		Annotations: amqp.Annotations{AnnotationDeliveryDelay: int64(9000)},
+		Properties:  &amqp.MessageProperties{CreationTime: Some(time.UnixMilli(0)).pointer()},
+	}}.Parts()
+	require.NoError(t, err)
+	again, err := Editor{}.Append(nil, s, &m)
+	require.NoError(t, err)
+	require.Equal(t, int64(9000), must(Consumer{}.ViewRaw(parseRaw(t, again), sentAt()).DeliveryTime()))
+}
+
+func TestStringsOfPartsNeverChange(t *testing.T) {
+	encoded := must(Editor{}.Append(nil, Stamp{UserID: "ann"}, &Message{Type: Some("order"), Properties: []Entry{{"b", ValueOf("", []byte{1})}, {"s", "north"}}}))
+	s, m, err := Consumer{}.ViewRaw(parseRaw(t, encoded), sentAt()).Parts()
+	require.NoError(t, err)
+	b := must(ValueOf("", m.Properties[0].Value).Bytes())
+	clear(b[:cap(b)])
+	clear(encoded)
+	require.Equal(t, "ann", s.UserID)
+	require.Equal(t, Some("order"), m.Type)
+	require.Equal(t, Entry{"s", "north"}, m.Properties[1])
+}

@@ -230,8 +230,8 @@ func (m *RawMessage) Parse(msg []byte) error {
 	return nil
 }
 
-// A parseMark tells one result of Parse from the next, even in the same buffer, and from another
-// message that is assigned to the RawMessage.
+// A parseMark tells one result of Parse from the next, even in the same buffer, and from a message
+// in another buffer that is assigned to the RawMessage.
 type parseMark struct {
 	parses uint64
 	start  *byte

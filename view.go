@@ -43,7 +43,7 @@ func (c Consumer) View(m *amqp.Message, received time.Time) View {
 
 // ViewRaw is like View for an encoded message. The View reads what m has parsed last, and
 // returned bytes alias the message. It also shows what go-amqp hides: absent fields, an amqp-value
-// null, and values that go-amqp cannot decode.
+// null, and values that go-amqp cannot decode. After you assign to *m, make a new View.
 func (c Consumer) ViewRaw(m *RawMessage, received time.Time) View {
 	return View{raw: m, at: &reception{peer: c.Peer, destination: c.Destination, nodeDefault: c.NodeDefault, received: received, valuesOf: m.parseMark()}}
 }
