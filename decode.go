@@ -106,19 +106,15 @@ func uuidScalar(u [16]byte) scalar {
 // scalar decodes v. It allocates only for errors: malformed values and trailing data.
 func (v RawValue) scalar() (s scalar, err error) {
 	r := wire.NewReader(v)
-	s.read(&r)
+	s.typ, s.bits, s.data = r.Scalar()
 	r.Done()
 	if e := r.Err(); e != nil {
 		return scalar{}, e.Err
 	}
-	return s, nil
-}
-
-// read reads a value of any type into s, which must be zero.
-func (s *scalar) read(r *wire.Reader) {
-	if s.typ, s.bits, s.data = r.Scalar(); s.typ == wire.UUID && s.data != nil {
-		*s = uuidScalar([16]byte(s.data))
+	if s.typ == wire.UUID {
+		s = uuidScalar([16]byte(s.data))
 	}
+	return s, nil
 }
 
 // isText reports whether JMS reads the value as a string.

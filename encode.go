@@ -199,7 +199,11 @@ func appendRare(b []byte, what string, v any, depth int) ([]byte, error) {
 	case []float64:
 		return appendArray(b, what, wire.Double, v)
 	case []amqp.UUID:
-		return appendArray(b, what, wire.UUID, v)
+		array := wire.BeginArray(b, wire.UUID)
+		for i := range v { // appendArray would need reflection
+			array = append(array, v[i][:]...)
+		}
+		return endValue(array, len(b), what, wire.Array, len(v))
 	case [][]byte:
 		return appendSized(b, what, wire.Binary, v, nil)
 	case []string:

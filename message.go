@@ -313,10 +313,7 @@ func (f fieldSettings) apply(m *amqp.Message) {
 
 // groupSequence returns the group-sequence for a JMSXGroupSeq. Negative values become 2^31 or more.
 func groupSequence(seq Opt[int32]) Opt[uint32] {
-	if n, ok := seq.Get(); ok {
-		return Some(uint32(n))
-	}
-	return Opt[uint32]{}
+	return Opt[uint32]{uint32(seq.v), seq.ok}
 }
 
 // RemoveProperty removes a property of any name, and the field if it has the name of one. The error

@@ -56,17 +56,6 @@ func rawValueOf(what, name string, raw RawValue) Value {
 	return v
 }
 
-// scalarValue returns the value of a property that maps to a field.
-func scalarValue(s scalar, exists bool, err error) Value {
-	if err != nil {
-		return Value{err: err, exists: true}
-	}
-	if !exists {
-		return Value{}
-	}
-	return Value{s: s, exists: true}
-}
-
 // Exists reports whether there is a value, including null and malformed ones.
 func (v Value) Exists() bool { return v.exists }
 

@@ -219,7 +219,7 @@ func End(b []byte, start int, t Type, n int) []byte {
 // data, by [AppendElement] if it has a size, then call [End].
 func BeginArray(b []byte, t Type) []byte {
 	code := byte(codeArray32)
-	for typeOf(code) != t { // wider encodings have higher codes
+	for code > 0 && typeOf(code) != t { // wider encodings have higher codes
 		code--
 	}
 	return append(Begin(b), code)
