@@ -371,7 +371,9 @@ func (e *Editor) checkedKey(name string, value any) (string, error) {
 		return wrong("JMS reserves names that start with JMS: use another name, or JMS_ and a vendor's name") // [jms 3.5.1]
 	}
 	if !e.AnyPropertyName {
-		err = CheckPropertyName(key)
+		if err = CheckPropertyName(key); err != nil && strings.ContainsAny(key, "-.") {
+			err = setBy("see EscapePropertyName", err)
+		}
 	}
 	if e.AnyPropertyName || err != nil { // an identifier is valid text
 		if err = cmp.Or(checkText("property", name), err); err != nil {

@@ -44,7 +44,8 @@ const (
 // with the last of them. The first of duplicate names counts. A missing name is null, or Broken if
 // the map is malformed before it.
 //
-// It finds the usual keys itself, which is faster than with a [wire.Reader].
+// It finds the usual keys itself. With a [wire.Reader] alone, "Parse and Matches" in
+// BenchmarkSelectors takes up to a third longer.
 func (f *frame) readProperties(b []byte) {
 	var r wire.Reader
 	at, pairs := 3, 0
