@@ -41,7 +41,7 @@ func BenchmarkEditor(b *testing.B) {
 	}
 	subject, group := "order", "customer-4711"
 	// The least that setters can do if they never write to a map or struct of the message. It checks nothing.
-	copiesOnly := func() (*amqp.Message, error) {
+	plainCopy := func() (*amqp.Message, error) {
 		m := &amqp.Message{Annotations: amqp.Annotations{AnnotationMessageKind: int8(5)}, Value: text}
 		editProperties(m, func(p *amqp.MessageProperties) { p.CorrelationID = correlation.Value() })
 		editProperties(m, func(p *amqp.MessageProperties) { p.Subject = &subject })
@@ -56,6 +56,7 @@ func BenchmarkEditor(b *testing.B) {
 		return calling(func() error { _, err := must(build()).MarshalBinary(); return err })
 	}
 	besideGoAMQP(b, "Editor, Apply and MarshalBinary/SetProperties", marshalling(together), marshalling(literal))
-	measure(b, "Editor, Apply and MarshalBinary/SetProperties", "copies-only", marshalling(copiesOnly))
+	measure(b, "Editor, Apply and MarshalBinary/SetProperties", "plain-copy", marshalling(plainCopy))
 	besideGoAMQP(b, "Editor, Apply and MarshalBinary/SetProperty", marshalling(singly), marshalling(literal))
+	measure(b, "Editor, Apply and MarshalBinary/SetProperty", "plain-copy", marshalling(plainCopy))
 }

@@ -41,7 +41,7 @@ var peers = []string{goAMQP, "qpid-jms", "proton-j", "broker-j", "artemis", "act
 
 // yardsticks explains the other names in the table's head.
 var yardsticks = []struct{ lib, does string }{
-	{"copies-only", "makes the copies that setters promise, and checks nothing"},
+	{"plain-copy", "makes the copies that setters promise, and checks nothing"},
 	{"plain-walk", "steps over every value before the body"},
 	{"checked-walk", "steps over every value before the body, with the checks that untrusted bytes need"},
 	{"map-cycle", "inserts, looks up and deletes an entry of a map with 100,000 others"},
