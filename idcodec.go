@@ -129,7 +129,7 @@ func parseUUID(s string) (hi, lo uint64, err error) {
 func parseBinary(s string) (string, error) {
 	b := make([]byte, 0, len(s)/2)
 	for ; len(s) >= 8; s = s[8:] {
-		x, ok := hexValue(fourBytes(s)<<32 | fourBytes(s[4:]))
+		x, ok := hexValue(binary.BigEndian.Uint64([]byte(s[:8])))
 		if !ok {
 			return "", errNotBinary
 		}
