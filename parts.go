@@ -85,7 +85,7 @@ func (p *pending) take(v View, s *Stamp, m *Message) error {
 	for name, value := range v.ApplicationProperties() {
 		if !v.hidden(name) {
 			err = cmp.Or(err, checkText(value.what, name), value.checkText())
-			m.Properties = append(m.Properties, value.entry((isJMSType(value.s.typ) || value.IsNull()) && isPlainName(name)))
+			m.Properties = append(m.Properties, value.entry(isPlainProperty(name, value.s.typ)))
 		}
 	}
 	for key := range decoded.Annotations {
@@ -160,7 +160,7 @@ func (p *pending) readOwn(r *wire.Reader, role annotationRole, m *Message) {
 }
 
 // readFields reads a copy of the properties section.
-func (p *pending) readFields(raw *RawMessage, section []byte, s *Stamp, m *Message) error {
+func (p *pending) readFields(raw *RawMessage, section []byte, s *Stamp, m *Message) (err error) {
 	fallback := s.Destination.Kind // still the consumer's
 	start := raw.end - len(raw.Properties)
 	var r wire.Reader
@@ -174,7 +174,7 @@ func (p *pending) readFields(raw *RawMessage, section []byte, s *Stamp, m *Messa
 		case FieldMessageID:
 			cutID(&r, &s.MessageID)
 		case FieldUserID:
-			s.UserID = stringOf(r.Binary())
+			s.UserID, err = jmsxUserID(r.Binary())
 		case FieldTo:
 			if s.Address = stringOf(r.Text()); s.Address != "" {
 				s.Destination.Kind, s.Destination.Name, s.Destination.Address = s.Peer.destination(s.Address, cmp.Or(p.kinds[roleTo], p.kinds[roleToType]), fallback)
@@ -206,10 +206,7 @@ func (p *pending) readFields(raw *RawMessage, section []byte, s *Stamp, m *Messa
 	if r.Done(); r.Err() != nil {
 		return wireError((max(f, 1) - 1).String(), start, r.Err()) // the field read last
 	}
-	if s.UserID != "" {
-		return checkText("user id", s.UserID)
-	}
-	return nil
+	return err
 }
 
 // readProperties reads a copy of the application-properties section.
@@ -223,7 +220,7 @@ func (p *pending) readProperties(raw *RawMessage, section []byte, s *Stamp, m *M
 		case e.Name == propertyScheduledDelay && s.Peer.Delay == DelayProperty:
 			p.readOwn(&r, DelayProperty.role(), m)
 			continue
-		case !isJMSType(t) && t != wire.Null, !isWord(e.Name) && !isPlainName(e.Name):
+		case !isPlainProperty(e.Name, t):
 			v := rawValueOf("property", e.Name, r.Value())
 			if e.Value = v; v.err != nil {
 				return v.err
@@ -272,6 +269,11 @@ func kindByte(n number) any {
 // isJMSType reports whether JMS has properties of a type.
 func isJMSType(t wire.Type) bool {
 	return t == wire.String || wire.Byte <= t && t <= wire.Double || t == wire.Boolean
+}
+
+// isPlainProperty reports whether every Editor writes a property unchanged from its Go value.
+func isPlainProperty(name string, t wire.Type) bool {
+	return (isJMSType(t) || t == wire.Null) && (isWord(name) || isPlainName(name))
 }
 
 // isPlainName reports whether every Editor writes the name of a property unchanged.
