@@ -308,6 +308,13 @@ func TestTexts(t *testing.T) {
 			}
 		}
 	}
+	var truncated Value
+	read(&truncated, new(wire.Reader), append([]byte{0x98}, uuid[:15]...), 0)
+	require.Equal(t, Broken, truncated.kind)
+	isNull, err := Parse("a IS NULL", "")
+	require.NoError(t, err)
+	ofZero, _ := isNull.evalNames(always(Value{}))
+	require.Equal(t, True, ofZero)
 	require.Equal(t, Long, Of(wire.Ulong, 1<<63-1, nil).kind)
 	require.Equal(t, Other, Of(wire.Ulong, 1<<63, nil).kind)
 }
