@@ -47,7 +47,7 @@ type Producer struct {
 //
 // [View.Parts] returns the Stamp of a received message, to write it again as it was. To write it for
 // another peer or destination, set those and clear Address. A delay needs both DeliveryDelay and
-// DeliveryTime.
+// DeliveryTime. Header still has the delivery count of the earlier delivery.
 type Stamp struct {
 	Peer        Peer // receiver of the message
 	Header      Header

@@ -52,7 +52,7 @@ func (r *Reader) Fixed() (Type, uint64) {
 }
 
 // Scalar reads a value of any type. bits are those of [Reader.Fixed]. data is a binary, text, uuid or
-// array of ubyte, and otherwise nil. Other values are skipped. After an error only the type is set.
+// array of ubyte, and otherwise nil. Other values are skipped.
 func (r *Reader) Scalar() (t Type, bits uint64, data []byte) {
 	switch t = r.Next(); t {
 	case String, Symbol:
