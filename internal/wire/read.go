@@ -197,10 +197,10 @@ func (r *Reader) Null() bool {
 // Name reads one value of any type, like [Reader.Skip], and returns the unchecked bytes of a
 // symbol, or nil for other types.
 func (r *Reader) Name() []byte {
-	if b, at := r.b, uint(r.off); at < uint(len(b)) && at+1 < uint(len(b)) && b[at] == codeSym8 {
-		if start, end := at+2, at+2+uint(b[at+1]); start < end && end <= uint(len(b)) {
-			r.off = int(end)
-			return b[start:end:end]
+	if b, at := r.b, r.off; at >= 0 && at < len(b)-2 && b[at] == codeSym8 {
+		if n, rest := int(b[at+1]), b[at+2:len(b):len(b)]; n <= len(rest) {
+			r.off = at + 2 + n
+			return rest[:n:n]
 		}
 	}
 	v := Reader{b: r.Value()}
@@ -266,9 +266,9 @@ func (r *Reader) variable(code byte) []byte {
 // ShortDescriptor reads and returns a descriptor between first and last in its usual form of one
 // byte. first must not be 0. If the next value is anything else, it reads nothing and returns 0.
 func (r *Reader) ShortDescriptor(first, last byte) byte {
-	if b := r.b[r.off:]; len(b) > 2 && b[0] == codeDescribed && b[1] == codeSmallUlong && b[2]-first <= last-first {
+	if b, at := r.b, r.off; at >= 0 && at < len(b)-2 && b[at] == codeDescribed && b[at+1] == codeSmallUlong && b[at+2]-first <= last-first {
 		r.off += 3
-		return b[2]
+		return b[at+2]
 	}
 	return 0
 }
@@ -296,74 +296,60 @@ func (r *Reader) Descriptor() (code uint64, symbol []byte) {
 type Outer int
 
 // enter enters a list, map or array, and returns its count. code is the 8-bit form. A count is an
-// error if it exceeds most, or the bytes of the items, except in an array.
+// error if it exceeds most, or the bytes of the items, except in an array, or is odd in a map.
 func (r *Reader) enter(code byte, most int) (outer Outer, n int) {
-	var size, width int // the size includes the count, which has the same width
-	switch b := r.b[r.off:]; {
-	case len(b) > 2 && b[0] == code:
-		size, n, width = int(b[1]), int(b[2]), 1
-	case len(b) > 8 && b[0] == code|longForm:
-		size, n, width = int(binary.BigEndian.Uint32(b[1:])), int(binary.BigEndian.Uint32(b[5:])), 4
+	b, at := r.b, r.off
+	var first, size int // of the items
+	switch {
+	case at < len(b)-2 && b[at] == code:
+		first, size, n = at+3, int(b[at+1])-1, int(b[at+2])
+	case at < len(b)-8 && b[at] == code|longForm:
+		head := binary.BigEndian.Uint64(b[at+1 : at+9 : at+9])
+		first, size, n = at+9, int(head>>32)-4, int(uint32(head))
 	default:
 		return r.enterRare(code)
 	}
-	start := r.off + 1 + width
-	if size < width || size > len(r.b)-start || r.depth >= MaxDepth {
-		return r.noEntry(start, size)
+	if uint(size) > uint(len(b)-first) || r.depth >= MaxDepth {
+		return r.enterRare(code)
 	}
-	outer = Outer(len(r.b))
-	r.b = r.b[:start+size]
-	r.off = start + width
+	r.b, r.off = r.b[:first+size], first
 	r.depth++
-	if n > most || uint(n) > uint(size-width) && code != codeArray8 {
-		r.wrongCount(start, n, most)
-		return outer, 0
+	if n > most || uint(n) > uint(size) && code != codeArray8 || code == codeMap8 && n&1 != 0 {
+		return r.wrongCount((at+1+first)/2, n, most) // size and count have the same width
 	}
-	return outer, n
+	return Outer(len(b)), n
 }
 
-// enterRare is enter for empty lists, truncated values and other types.
+// enterRare is enter for empty lists, and for values that cannot be entered.
 func (r *Reader) enterRare(code byte) (outer Outer, n int) {
 	switch b := r.b[r.off:]; {
+	case r.depth >= MaxDepth && r.Next() == typeOf(code):
+		r.Fail(r.off, ErrTooDeep)
 	case len(b) > 0 && b[0] == codeList0 && code == codeList8:
-		if r.depth == MaxDepth {
-			r.Fail(r.off, ErrTooDeep)
-			return 0, 0
-		}
 		outer = Outer(len(r.b))
 		r.off++
 		r.b = r.b[:r.off]
 		r.depth++
-		return outer, 0
 	case len(b) > 1 && b[0] == code && b[1] < 1,
 		len(b) > 4 && b[0] == code|longForm && binary.BigEndian.Uint32(b[1:]) < 4:
 		r.Fail(r.off+1, errSmallSize) // so that the error is not a missing byte
 	default:
 		r.failNext(typeOf(code))
 	}
-	return 0, 0
-}
-
-// noEntry fails with the reason why enter cannot enter a value whose size precedes start.
-func (r *Reader) noEntry(start, size int) (Outer, int) {
-	switch {
-	case r.depth >= MaxDepth:
-		r.Fail(r.off, ErrTooDeep)
-	case size > len(r.b)-start || size < 0:
-		r.short()
-	default:
-		r.Fail(r.off+1, errSmallSize)
-	}
-	return 0, 0
+	return outer, 0
 }
 
 // wrongCount fails with the invalid count of a list or map, at offset at.
-func (r *Reader) wrongCount(at, n, most int) {
-	if uint(n) > uint(r.Len()) {
+func (r *Reader) wrongCount(at, n, most int) (Outer, int) {
+	switch {
+	case uint(n) > uint(r.Len()):
 		r.tooMany(at)
-		return
+	case n > most:
+		r.Fail(r.off, fmt.Errorf("%d fields, want at most %d", n, most))
+	default:
+		r.Fail(r.off, errOddMap)
 	}
-	r.Fail(r.off, fmt.Errorf("%d fields, want at most %d", n, most))
+	return 0, 0
 }
 
 // tooMany fails with a count that exceeds the bytes of the items, at offset at.
@@ -402,10 +388,6 @@ func (r *Reader) Fields(most int) (outer Outer, n int) { return r.enter(codeList
 // 1.6.23].
 func (r *Reader) Map() (outer Outer, pairs int) {
 	outer, n := r.enter(codeMap8, math.MaxInt)
-	if n%2 != 0 {
-		r.Fail(r.off, errOddMap)
-		return outer, 0
-	}
 	return outer, n / 2
 }
 
@@ -581,26 +563,19 @@ func (r *Reader) skip() {
 
 // SkipMap skips a map. Another type is an error, and so is a size too small for the count.
 func (r *Reader) SkipMap() {
-	var n uint64
-	b := r.b[r.off:]
+	b, at := r.b, r.off
+	first, size := 0, -1 // of the items
 	switch {
-	case len(b) > 1 && b[0] == codeMap8 && b[1] >= 1:
-		n = 2 + uint64(b[1])
-	case len(b) > 4 && b[0] == codeMap32 && binary.BigEndian.Uint32(b[1:]) >= 4:
-		n = 5 + uint64(binary.BigEndian.Uint32(b[1:]))
+	case at < len(b)-2 && b[at] == codeMap8:
+		first, size = at+3, int(b[at+1])-1
+	case at < len(b)-8 && b[at] == codeMap32:
+		first, size = at+9, int(binary.BigEndian.Uint32(b[at+1:at+5:at+5]))-4
 	}
-	if n == 0 || n > uint64(len(b)) {
-		r.noMap()
+	if uint(size) > uint(len(b)-first) {
+		r.enterRare(codeMap8) // for its error
 		return
 	}
-	r.off += int(n)
-}
-
-// noMap fails with what keeps SkipMap from reading the next value.
-func (r *Reader) noMap() {
-	start := r.off
-	r.variable(codeMap8)
-	r.Fail(start+1, errSmallSize) // unless that is what variable met
+	r.off = first + size
 }
 
 // Value reads one value of any type, like [Reader.Skip], and returns its encoding, or nil on error.

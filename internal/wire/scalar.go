@@ -11,28 +11,27 @@ import (
 // extended, a char, a timestamp, or a float or double as a float64. For any other value, and for a
 // malformed one, it reads nothing and returns None.
 func (r *Reader) Fixed() (Type, uint64) {
-	b := r.b
-	if uint(r.off) >= uint(len(b)) {
+	b, at := r.b, r.off
+	if uint(at) >= uint(len(b)) {
 		return None, 0
 	}
-	b = b[r.off:len(b):len(b)]
-	code := b[0]
+	code := b[at]
 	t, n, bits := typeOf(code), int(sizes[code]), uint64(0)
 	switch {
-	case n == 1 && len(b) > 1:
-		if bits = uint64(b[1]); t >= Byte {
+	case n == 1 && at < len(b)-1:
+		if bits = uint64(b[at+1]); t >= Byte {
 			bits = uint64(int8(bits))
 		} else if t == Boolean && bits > 1 {
 			return None, 0
 		}
-	case n == 8 && len(b) > 8 && t != Decimal64:
-		bits = binary.BigEndian.Uint64(b[1:])
+	case n == 8 && at < len(b)-8 && t != Decimal64:
+		bits = binary.BigEndian.Uint64(b[at+1 : at+9 : at+9])
 	case n == 0 && t != List:
 		if code == codeTrue {
 			bits = 1
 		}
-	case n == 4 && len(b) > 4 && t != Decimal32:
-		switch bits = uint64(binary.BigEndian.Uint32(b[1:])); {
+	case n == 4 && at < len(b)-4 && t != Decimal32:
+		switch bits = uint64(binary.BigEndian.Uint32(b[at+1 : at+5 : at+5])); {
 		case t == Int:
 			bits = uint64(int32(bits))
 		case t == Float:
@@ -40,14 +39,14 @@ func (r *Reader) Fixed() (Type, uint64) {
 		case t == Char && !utf8.ValidRune(rune(bits)):
 			return None, 0
 		}
-	case n == 2 && len(b) > 2:
-		if bits = uint64(binary.BigEndian.Uint16(b[1:])); t == Short {
+	case n == 2 && at < len(b)-2:
+		if bits = uint64(binary.BigEndian.Uint16(b[at+1 : at+3 : at+3])); t == Short {
 			bits = uint64(int16(bits))
 		}
 	default:
 		return None, 0
 	}
-	r.off += 1 + n
+	r.off = at + 1 + n
 	return t, bits
 }
 
@@ -205,11 +204,10 @@ func (r *Reader) Symbol() []byte {
 
 // Text reads a string or a symbol.
 func (r *Reader) Text() []byte {
-	// Short ASCII is the usual case. The redundant conditions spare the compiler's bounds checks.
-	if b, at := r.b, uint(r.off); at < uint(len(b)) && at+1 < uint(len(b)) && (b[at] == codeStr8 || b[at] == codeSym8) {
-		if start, end := at+2, at+2+uint(b[at+1]); start < end && end <= uint(len(b)) && isASCII(b[start:end:end]) {
-			r.off = int(end)
-			return b[start:end:end]
+	if b, at := r.b, r.off; at >= 0 && at < len(b)-2 && (b[at] == codeStr8 || b[at] == codeSym8) { // short ASCII is the usual case
+		if n, rest := int(b[at+1]), b[at+2:len(b):len(b)]; n <= len(rest) && isASCII(rest[:n]) {
+			r.off = at + 2 + n
+			return rest[:n:n]
 		}
 	}
 	if r.Next() == Symbol {
