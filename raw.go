@@ -105,6 +105,17 @@ func readRareSection(r *wire.Reader) SectionKind {
 	return 0
 }
 
+// readRareSectionIfAny is readRareSection, but returns 0 at the end. Inlined, it would make its caller
+// too large to inline.
+//
+//go:noinline
+func readRareSectionIfAny(r *wire.Reader) SectionKind {
+	if r.Len() == 0 {
+		return 0
+	}
+	return readRareSection(r)
+}
+
 // ParseHeader parses an encoded header section, including its descriptor. Errors are of type
 // *[WireError]. It does not allocate or keep section.
 func ParseHeader(section []byte) (h Header, err error) {
@@ -179,55 +190,54 @@ func (m *RawMessage) Parse(msg []byte) error {
 	*m = RawMessage{}
 	m.parses, m.msg, m.Rest = parses, msg, msg[:len(msg):len(msg)]
 	r := wire.NewReader(msg)
-	in := SectionKind(0)
-	for before := in; r.Len() > 0; {
-		start := r.Offset()
-		kind := shortSection(&r)
-		if kind == 0 {
-			kind = readRareSection(&r)
+	var start int
+	var next, last SectionKind
+	advance := func() { // reads the next descriptor, or 0 at the end and after an error
+		start, last = r.Offset(), next
+		if next = shortSection(&r); next == 0 {
+			next = readRareSectionIfAny(&r)
 		}
-		if kind >= SectionData {
-			m.Body = msg[start:len(msg):len(msg)]
-			break
-		}
-		if kind <= before { // or not a section, which keeps its error
-			r.Fail(start, orderError(kind, before))
-			break
-		}
-		before, in = kind, kind
-		switch kind {
-		case SectionHeader:
-			readHeader(&r, &m.Header)
-			m.HeaderSection, m.Rest = r.Since(start), r.Remaining()
-		case SectionDeliveryAnnotations:
-			r.SkipMap()
-			m.DeliveryAnnotations = r.Since(start)
-		case SectionMessageAnnotations:
-			r.SkipMap()
-			m.MessageAnnotations = r.Since(start)
-		case SectionProperties:
-			outer, n := r.Fields(propertiesFields)
-			m.first, m.count = r.Offset(), n
-			r.LeaveEarly(outer)
-			m.end = r.Offset()
-			m.Properties = r.Since(start)
-		case SectionApplicationProperties:
-			r.SkipMap()
-			m.ApplicationProperties = r.Since(start)
-		}
-		if r.Err() != nil {
-			break
-		}
-		in = 0
 	}
-	if err := r.Err(); err != nil {
-		*m = RawMessage{parses: parses - 1}
-		if in == 0 {
-			return wireError("message", 0, err)
-		}
-		return wireError(in.String(), 0, err)
+	if advance(); next == SectionHeader {
+		readHeader(&r, &m.Header)
+		m.HeaderSection, m.Rest = r.Since(start), r.Remaining()
+		advance()
 	}
-	return nil
+	if next == SectionDeliveryAnnotations {
+		r.SkipMap()
+		m.DeliveryAnnotations = r.Since(start)
+		advance()
+	}
+	if next == SectionMessageAnnotations {
+		r.SkipMap()
+		m.MessageAnnotations = r.Since(start)
+		advance()
+	}
+	if next == SectionProperties {
+		outer, n := r.Fields(propertiesFields)
+		m.first, m.count = r.Offset(), n
+		r.LeaveEarly(outer)
+		m.end, m.Properties = r.Offset(), r.Since(start)
+		advance()
+	}
+	if next == SectionApplicationProperties {
+		r.SkipMap()
+		m.ApplicationProperties = r.Since(start)
+		advance()
+	}
+	if next >= SectionData {
+		m.Body = msg[start:len(msg):len(msg)]
+	} else if next != 0 {
+		r.Fail(start, orderError(next, last))
+	}
+	if r.Err() == nil {
+		return nil
+	}
+	*m = RawMessage{parses: parses - 1}
+	if r.Offset() > start { // past the last section
+		return wireError("message", 0, r.Err())
+	}
+	return wireError(last.String(), 0, r.Err())
 }
 
 // A parseMark tells one result of Parse from the next, even in the same buffer, and from a message
