@@ -455,7 +455,7 @@ func (id ID) uuid() (u [16]byte) {
 func (v RawValue) ID() (id ID, err error) {
 	r := wire.NewReader(v)
 	if len(v) > 0 && !r.Null() {
-		id = readID(&r)
+		id.text = string(id.read(&r))
 	}
 	r.Done()
 	if err := r.Err(); err != nil {
@@ -464,21 +464,23 @@ func (v RawValue) ID() (id ID, err error) {
 	return id, nil
 }
 
-// readID reads an id [amqp 3.2.11 to 3.2.14]. A symbol reads as a string, as in other fields.
-func readID(r *wire.Reader) ID {
+// read reads into an id that is zero [amqp 3.2.11 to 3.2.14], but returns the bytes of a string or
+// binary, which the caller makes its text. A symbol reads as a string, as in other fields.
+func (id *ID) read(r *wire.Reader) (text []byte) {
 	switch t := r.Next(); t {
 	case wire.String, wire.Symbol:
-		return ID{kind: idString, text: string(r.Text())}
+		id.kind, text = idString, r.Text()
 	case wire.Ulong:
-		return ulongID(r.Ulong())
+		id.kind, id.lo = idUlong, r.Ulong()
 	case wire.UUID:
-		return uuidID(r.UUID())
+		u := r.UUID()
+		id.kind, id.hi, id.lo = idUUID, binary.BigEndian.Uint64(u[:8]), binary.BigEndian.Uint64(u[8:])
 	case wire.Binary:
-		return ID{kind: idBinary, text: string(r.Binary())}
+		id.kind, text = idBinary, r.Binary()
 	default:
 		notAnID(r, t)
-		return ID{}
 	}
+	return text
 }
 
 // notAnID fails r at a value of a wrong type.
@@ -499,7 +501,7 @@ func (m *RawMessage) CorrelationID() (ID, error) { return m.id(FieldCorrelationI
 func (m *RawMessage) id(field PropertiesField) (id ID, err error) {
 	var r wire.Reader
 	if m.seek(&r, field) {
-		id = readID(&r)
+		id.text = string(id.read(&r))
 	}
 	if err := m.checkField(&r, field); err != nil {
 		return ID{}, err

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 	"unsafe"
 
 	"github.com/amqpjms/amqpjms/internal/wire"
@@ -52,7 +53,7 @@ type pending struct {
 	delays delays
 	expiry number
 	kinds  [roleDelay]DestinationKind
-	seen   uint32 // a bit for each annotationRole
+	seen   [roleDelay + annotationRole(DelayNone)]bool // by annotationRole
 }
 
 // take collects the parts of a decoded message. Entries are sorted by name.
@@ -124,7 +125,7 @@ func (p *pending) read(raw *RawMessage, s *Stamp, m *Message) error {
 // readAnnotations reads the message annotations.
 func (p *pending) readAnnotations(raw *RawMessage, m *Message) error {
 	var r wire.Reader
-	outer, n := enterMap(&r, raw.MessageAnnotations)
+	_, n := enterMap(&r, raw.MessageAnnotations)
 	for ; n > 0 && r.Err() == nil; n-- {
 		key := r.Name()
 		if role := roleOf(key); role != roleNone {
@@ -137,14 +138,14 @@ func (p *pending) readAnnotations(raw *RawMessage, m *Message) error {
 			m.Annotations = append(m.Annotations, v.entry(isJMSType(v.s.typ)))
 		}
 	}
-	r.Leave(outer)
+	r.Done()
 	return raw.sectionError(&r, SectionMessageAnnotations)
 }
 
 // readOwn reads a value that the mapping owns. The first of each role counts.
 func (p *pending) readOwn(r *wire.Reader, role annotationRole, m *Message) {
 	switch {
-	case p.seen&(1<<role) != 0:
+	case p.seen[role]:
 		r.Skip()
 	case role == roleKind:
 		m.Body.Annotation = kindByte(readNumber(r))
@@ -156,7 +157,7 @@ func (p *pending) readOwn(r *wire.Reader, role annotationRole, m *Message) {
 			d.form, d.time = form, n
 		}
 	}
-	p.seen |= 1 << role
+	p.seen[role] = true
 }
 
 // readFields reads a copy of the properties section.
@@ -172,7 +173,7 @@ func (p *pending) readFields(raw *RawMessage, section []byte, s *Stamp, m *Messa
 		}
 		switch f {
 		case FieldMessageID:
-			cutID(&r, &s.MessageID)
+			s.MessageID.text = stringOf(s.MessageID.read(&r))
 		case FieldUserID:
 			s.UserID, err = jmsxUserID(r.Binary())
 		case FieldTo:
@@ -186,7 +187,7 @@ func (p *pending) readFields(raw *RawMessage, section []byte, s *Stamp, m *Messa
 				m.ReplyTo.Kind, m.ReplyTo.Name, m.ReplyTo.Address = s.Peer.destination(address, cmp.Or(p.kinds[roleReplyTo], p.kinds[roleReplyType]), fallback)
 			}
 		case FieldCorrelationID:
-			cutID(&r, &m.CorrelationID)
+			m.CorrelationID.text = stringOf(m.CorrelationID.read(&r))
 		case FieldContentType:
 			m.Body.ContentType = stringOf(r.Text())
 		case FieldContentEncoding:
@@ -212,12 +213,14 @@ func (p *pending) readFields(raw *RawMessage, section []byte, s *Stamp, m *Messa
 // readProperties reads a copy of the application-properties section.
 func (p *pending) readProperties(raw *RawMessage, section []byte, s *Stamp, m *Message) error {
 	var r wire.Reader
-	outer, n := enterMap(&r, section)
-	entries := make([]Entry, 0, min(n, 32)) // do not trust n for the size
+	_, n := enterMap(&r, section)
+	if n > 0 {
+		m.Properties = make([]Entry, 0, min(n, 32)) // do not trust n for the size
+	}
 	for ; n > 0 && r.Err() == nil; n-- {
 		e := Entry{Name: stringOf(r.Text())}
 		switch t := r.Next(); {
-		case e.Name == propertyScheduledDelay && s.Peer.Delay == DelayProperty:
+		case s.Peer.Delay == DelayProperty && e.Name == propertyScheduledDelay:
 			p.readOwn(&r, DelayProperty.role(), m)
 			continue
 		case !isPlainProperty(e.Name, t):
@@ -228,13 +231,16 @@ func (p *pending) readProperties(raw *RawMessage, section []byte, s *Stamp, m *M
 		case t == wire.String:
 			e.Value = stringOf(r.Text())
 		default:
-			e.Value = (&scalar{typ: t, bits: r.Bits(t)}).value()
+			var v scalar
+			if v.typ, v.bits = r.Fixed(); v.typ == wire.None {
+				r.Scalar() // for its error
+			}
+			e.Value = v.value()
 		}
-		entries = append(entries, e)
+		m.Properties = append(m.Properties, e)
 	}
-	if r.Leave(outer); len(entries) > 0 {
-		m.Properties = firstOfEach(entries)
-	}
+	r.Done()
+	m.Properties = firstOfEach(m.Properties)
 	return raw.sectionError(&r, SectionApplicationProperties)
 }
 
@@ -282,15 +288,27 @@ func isPlainName(name string) bool {
 	return err == nil && UnescapePropertyName(name) == name
 }
 
-// isWord reports whether a name has only ASCII letters and starts in lower case, as most do.
+// isWord reports whether a name is in camelCase or snake_case, as most are. Such a name is plain:
+// what JMS reserves starts with a capital, and an escape has both capitals and underscores.
 func isWord(name string) bool {
+	styles := uint8(camelCase | snakeCase)
 	for i := range len(name) {
-		if c := name[i] | 0x20; c < 'a' || c > 'z' {
-			return false
-		}
+		styles &= stylesWith[name[i]]
 	}
-	return name != "" && name[0] >= 'a'
+	return styles != 0 && name != "" && name[0] >= 'a'
 }
+
+const camelCase, snakeCase = 1, 2
+
+// stylesWith has the styles that allow each byte, and is never written.
+var stylesWith = func() (styles [256]uint8) {
+	for _, c := range "abcdefghijklmnopqrstuvwxyz0123456789" {
+		styles[unicode.ToUpper(c)] = camelCase
+		styles[c] = camelCase | snakeCase
+	}
+	styles['_'] = snakeCase
+	return styles
+}()
 
 // entry returns an Entry with the plain Go value of a scalar, or else with v itself.
 func (v Value) entry(plain bool) Entry {
@@ -321,12 +339,3 @@ func firstOfEach(entries []Entry) []Entry {
 // stringOf returns bytes as a string. They must be in the copy that pending.read makes, and outside of
 // the Values in it, whose bytes a caller can change.
 func stringOf(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
-
-// cutID is readID for that copy, into an id that is zero.
-func cutID(r *wire.Reader, id *ID) {
-	if r.Next() == wire.String {
-		id.kind, id.text = idString, stringOf(r.Text())
-	} else {
-		*id = readID(r)
-	}
-}

@@ -344,3 +344,17 @@ func TestStringsOfPartsNeverChange(t *testing.T) {
 	require.Equal(t, Some("order"), m.Type)
 	require.Equal(t, Entry{"s", "north"}, m.Properties[1])
 }
+
+// isWord is only a shortcut: the Editor's rules must agree with it.
+func TestWordsArePlainNames(t *testing.T) {
+	for _, name := range []string{"a", "orderId", "order_id", "line2"} {
+		require.True(t, isWord(name), name)
+	}
+	for _, stem := range []string{"", "a", "a_", "DOT_", "a_DOT", "a_HYPHEN", "MSType", "ULL"} {
+		for c := range 256 {
+			for _, name := range []string{stem + string([]byte{byte(c)}), string([]byte{byte(c)}) + stem} {
+				require.True(t, !isWord(name) || isPlainName(name), "%q", name)
+			}
+		}
+	}
+}
