@@ -3,14 +3,10 @@ package amqpjms
 import (
 	"crypto/rand"
 	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
-	"strings"
-	"unicode/utf8"
 	"unsafe"
 
 	"github.com/Azure/go-amqp"
@@ -47,10 +43,14 @@ const (
 // equal if type and value are.
 type ID struct {
 	kind idKind
-	hi   uint64 // of a uuid
-	lo   uint64 // of a uuid; the ulong
-	text string // the string; the bytes of a binary
+	used uint8  // how many bytes of hi and lo belong to a binary; the others are 0
+	hi   uint64 // of a uuid, or of the head of a binary
+	lo   uint64 // likewise; the ulong
+	text string // the string; the bytes of a binary after its head
 }
+
+// headSize is the number of bytes of a binary that an ID holds without allocating.
+const headSize = 16
 
 // NewID returns a new random id, the string "ID:" and a uuid [jms 3.4.3].
 func NewID() ID {
@@ -63,11 +63,7 @@ func NewID() ID {
 	return ID{kind: idString, text: string(appendUUID(b, id.hi, id.lo))}
 }
 
-var (
-	errNotUlong  = errors.New("not an unsigned 64-bit decimal")
-	errNotUUID   = errors.New("not a uuid of 8-4-4-4-12 hex digits")
-	errNotBinary = errors.New("not pairs of hex digits")
-)
+var errNotUlong = errors.New("not an unsigned 64-bit decimal")
 
 // ParseID parses a JMSCorrelationID, or a JMSMessageID. A string without a marker is an id of type
 // string, and so is "": do not call it if "" means no id. An id of type string shares jms's memory.
@@ -75,87 +71,51 @@ var (
 // After a marker, jms must have the form that [ID.JMSMessageID] returns, with hex digits in either
 // case. Otherwise, and for invalid UTF-8, the error is a *[ValueError].
 func ParseID(jms string) (ID, error) {
-	kind, hi, lo, text, err := parseID(jms)
-	if (err != nil || kind == idString) && !utf8.ValidString(jms) { // the other types are ASCII
+	var id ID
+	var err error
+	switch marker, rest := cutMarker(jms); marker {
+	case markerUlong:
+		// Leading zeros are invalid, and ParseUint rejects signs.
+		id.kind = idUlong
+		if id.lo, err = strconv.ParseUint(rest, 10, 64); err != nil || len(rest) > 1 && rest[0] == '0' {
+			err = errNotUlong
+		}
+	case markerUUID:
+		id.kind = idUUID
+		id.hi, id.lo, err = parseUUID(rest)
+	case markerBinary:
+		id.kind = idBinary
+		err = id.parseBinary(rest)
+	default:
+		id.kind, id.text = idString, rest
+	}
+	if uint64(id.size()) > math.MaxUint32 {
+		err = errTooLong
+	} else if (err != nil || id.kind == idString) && !isText(jms) { // the other types are ASCII
 		err = errNotUTF8
 	}
 	if err != nil {
 		return ID{}, &ValueError{What: "id", Value: quote(jms), Err: err}
 	}
-	return ID{kind, hi, lo, text}, nil
+	return ID{id.kind, id.used, id.hi, id.lo, id.text}, nil // a copy of the whole would wait for the stores
 }
 
-// parseID returns the fields of an ID, which unlike the struct stay in registers.
-func parseID(jms string) (kind idKind, hi, lo uint64, text string, err error) {
-	marker, rest := cutMarker(jms)
-	switch marker {
-	case markerUlong:
-		// Leading zeros are invalid, and ParseUint rejects signs.
-		kind = idUlong
-		if lo, err = strconv.ParseUint(rest, 10, 64); err != nil || len(rest) > 1 && rest[0] == '0' {
-			err = errNotUlong
-		}
-	case markerUUID:
-		kind = idUUID
-		hi, lo, err = parseUUID(rest)
-	case markerBinary:
-		kind = idBinary
-		text, err = parseBinary(rest)
-	default:
-		kind, text = idString, rest
+// parseBinary sets the bytes of a binary id from pairs of hex digits.
+func (id *ID) parseBinary(s string) (err error) {
+	head := [2 * headSize]byte([]byte("00000000000000000000000000000000"))
+	n := copy(head[:], s)
+	a, okA := hexValue(binary.BigEndian.Uint64(head[:]))
+	b, okB := hexValue(binary.BigEndian.Uint64(head[8:]))
+	c, okC := hexValue(binary.BigEndian.Uint64(head[16:]))
+	d, okD := hexValue(binary.BigEndian.Uint64(head[24:]))
+	if !okA || !okB || !okC || !okD || n%2 != 0 {
+		return errNotBinary
 	}
-	if uint64(len(text)) > math.MaxUint32 {
-		err = errTooLong
+	id.used, id.hi, id.lo = uint8(n/2), uint64(a)<<32|uint64(b), uint64(c)<<32|uint64(d)
+	if n < len(s) {
+		id.text, err = parseHex(s[n:])
 	}
-	return kind, hi, lo, text, err
-}
-
-// parseUUID parses the canonical form of a uuid, in either case.
-func parseUUID(s string) (hi, lo uint64, err error) {
-	if len(s) != uuidLen || s[8] != '-' || s[13] != '-' || s[18] != '-' || s[23] != '-' {
-		return 0, 0, errNotUUID
-	}
-	a, okA := hexValue(fourBytes(s)<<32 | fourBytes(s[4:]))
-	b, okB := hexValue(fourBytes(s[9:])<<32 | fourBytes(s[14:]))
-	c, okC := hexValue(fourBytes(s[19:])<<32 | fourBytes(s[24:]))
-	d, okD := hexValue(fourBytes(s[28:])<<32 | fourBytes(s[32:]))
-	if !okA || !okB || !okC || !okD {
-		return 0, 0, errNotUUID
-	}
-	return uint64(a)<<32 | uint64(b), uint64(c)<<32 | uint64(d), nil
-}
-
-// parseBinary parses pairs of hex digits. It allocates once.
-func parseBinary(s string) (string, error) {
-	b := make([]byte, 0, len(s)/2)
-	for ; len(s) >= 8; s = s[8:] {
-		x, ok := hexValue(binary.BigEndian.Uint64([]byte(s[:8])))
-		if !ok {
-			return "", errNotBinary
-		}
-		b = binary.BigEndian.AppendUint32(b, x)
-	}
-	if s != "" {
-		var err error
-		if b, err = hex.AppendDecode(b, []byte(s)); err != nil {
-			return "", errNotBinary
-		}
-	}
-	return unsafe.String(unsafe.SliceData(b), len(b)), nil // nothing else has b
-}
-
-// fourBytes returns the first four bytes of s as a number, first byte highest.
-func fourBytes(s string) uint64 { return uint64(binary.BigEndian.Uint32([]byte(s[:4]))) }
-
-// hexValue is the inverse of hexDigits, for either case. It reports whether all are hex digits.
-func hexValue(digits uint64) (x uint32, ok bool) {
-	const each = 0x0101010101010101
-	letters := digits >> 6 & each
-	v := (digits + 9*letters) & (0x0f * each)
-	ok = v+'0'*each+(v+6*each)>>4&each*('a'-'0'-10) == digits|letters<<5 // v in lower case
-	v = (v>>4 | v) & 0x00ff00ff00ff00ff
-	v = (v>>8 | v) & 0x0000ffff0000ffff
-	return uint32(v>>16 | v), ok
+	return err
 }
 
 // cutMarker returns the marker after "ID:" at the start of s and the text after it, or "" and s.
@@ -213,7 +173,9 @@ func IDFrom(v any) (ID, error) {
 		if uint64(len(v)) > math.MaxUint32 {
 			return ID{}, &ValueError{What: "id", Value: quote(v), Err: errTooLong}
 		}
-		return ID{kind: idBinary, text: string(v)}, nil
+		var id ID
+		id.text = string(id.setHead(v))
+		return id, nil
 	default:
 		return ID{}, &ValueError{What: "id", Value: fmt.Sprintf("of type %T", v),
 			Err: errors.New("want string, uint64, amqp.UUID, uuid.UUID or []byte")}
@@ -221,6 +183,33 @@ func IDFrom(v any) (ID, error) {
 }
 
 func ulongID(n uint64) ID { return ID{kind: idUlong, lo: n} }
+
+// setHead makes id a binary that starts like b, and returns the rest of b, for its text.
+func (id *ID) setHead(b []byte) (rest []byte) {
+	var head [headSize]byte
+	n := copy(head[:], b)
+	id.kind, id.used = idBinary, uint8(n)
+	id.hi, id.lo = halves(&head)
+	return b[n:]
+}
+
+// size returns the number of bytes of a string or binary.
+func (id *ID) size() int { return int(id.used) + len(id.text) }
+
+// appendBytes appends the bytes of a binary.
+func (id *ID) appendBytes(b []byte) []byte {
+	next, then, n := id.hi, id.lo, id.used
+	for ; n >= 8; n, next = n-8, then {
+		b = binary.BigEndian.AppendUint64(b, next)
+	}
+	for ; n > 0; n, next = n-1, next<<8 {
+		b = append(b, byte(next>>56))
+	}
+	if id.text == "" {
+		return b
+	}
+	return append(b, id.text...)
+}
 
 // IsZero reports whether id is the zero ID, which means none.
 func (id ID) IsZero() bool { return id.kind == idNone }
@@ -251,7 +240,7 @@ func (id ID) Value() any {
 	case idUUID:
 		return amqp.UUID(id.uuid())
 	case idBinary:
-		return []byte(id.text)
+		return id.appendBytes(make([]byte, 0, id.size()))
 	}
 	return nil
 }
@@ -300,7 +289,7 @@ func (id ID) CorrelationIDAsBytes() ([]byte, error) {
 	case idNone:
 		return nil, nil
 	case idBinary:
-		return []byte(id.text), nil
+		return id.appendBytes(make([]byte, 0, id.size())), nil
 	}
 	return nil, &ValueError{What: "id", Value: quote(id.String()), Err: fmt.Errorf("got %s, want binary", id.Type())}
 }
@@ -313,9 +302,9 @@ func (id ID) AppendTo(b []byte) []byte {
 	case idUlong:
 		return wire.AppendUlong(b, id.lo)
 	case idUUID:
-		return wire.AppendUUID(b, id.uuid())
+		return wire.AppendUUIDHalves(b, id.hi, id.lo)
 	case idBinary:
-		return wire.AppendBinary(b, id.text)
+		return id.appendBytes(wire.AppendSize(b, wire.Binary, id.size()))
 	}
 	return wire.AppendNull(b)
 }
@@ -336,18 +325,11 @@ func (id ID) jms(field idField) string {
 		}
 		return id.text
 	}
-	var scratch [64]byte // fits a ulong or uuid
-	if id.kind == idBinary {
-		var b strings.Builder
-		b.Grow(len(idPrefix) + len(markerBinary) + 2*len(id.text))
-		b.Write(appendBinaryID(scratch[:0], ""))
-		for rest := id.text; rest != ""; {
-			n := min(len(rest), len(scratch)/2)
-			b.Write(appendHex(scratch[:0], rest[:n]))
-			rest = rest[n:]
-		}
-		return b.String()
+	if id.text != "" { // a long binary
+		b := id.appendJMS(make([]byte, 0, len(idPrefix+markerBinary)+2*id.size()), field)
+		return unsafe.String(unsafe.SliceData(b), len(b)) // nothing else has b
 	}
+	var scratch [64]byte // fits any other
 	return string(id.appendJMS(scratch[:0], field))
 }
 
@@ -360,7 +342,7 @@ func (id ID) appendJMS(b []byte, field idField) []byte {
 	case idUUID:
 		return appendUUIDID(b, id.hi, id.lo)
 	case idBinary:
-		return appendBinaryID(b, id.text)
+		return appendHeadHex(append(b, idPrefix+markerBinary...), id.hi, id.lo, id.used, id.text)
 	}
 	return b
 }
@@ -392,56 +374,17 @@ func appendUUIDID(b []byte, hi, lo uint64) []byte {
 	return appendUUID(append(b, idPrefix+markerUUID...), hi, lo)
 }
 
-func appendBinaryID[T string | []byte](b []byte, s T) []byte {
+func appendBinaryID(b, s []byte) []byte {
 	return appendHex(append(b, idPrefix+markerBinary...), s)
 }
 
-// appendHex appends the bytes as upper-case hex digits.
-func appendHex[T string | []byte](b []byte, s T) []byte {
-	for ; len(s) >= 4; s = s[4:] {
-		x := uint32(s[0])<<24 | uint32(s[1])<<16 | uint32(s[2])<<8 | uint32(s[3])
-		b = binary.BigEndian.AppendUint64(b, hexDigits(x, 'A'))
-	}
-	for i := range len(s) {
-		b = binary.BigEndian.AppendUint16(b, uint16(hexDigits(uint32(s[i]), 'A')))
-	}
-	return b
-}
-
-const uuidLen = len("xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx")
-
-// appendUUID appends the canonical form of a uuid, in lower case.
-func appendUUID(b []byte, hi, lo uint64) []byte {
-	second, third := hexDigits(uint32(hi), 'a'), hexDigits(uint32(lo>>32), 'a')
-	b = slices.Grow(b, uuidLen)[:len(b)+uuidLen]
-	text := (*[uuidLen]byte)(b[len(b)-uuidLen:])
-	binary.BigEndian.PutUint64(text[0:], hexDigits(uint32(hi>>32), 'a'))
-	text[8] = '-'
-	binary.BigEndian.PutUint32(text[9:], uint32(second>>32))
-	text[13] = '-'
-	binary.BigEndian.PutUint32(text[14:], uint32(second))
-	text[18] = '-'
-	binary.BigEndian.PutUint32(text[19:], uint32(third>>32))
-	text[23] = '-'
-	binary.BigEndian.PutUint32(text[24:], uint32(third))
-	binary.BigEndian.PutUint64(text[28:], hexDigits(uint32(lo), 'a'))
-	return b
-}
-
-// hexDigits returns the eight hex digits of x as the bytes of a number, first digit highest. ten is
-// 'a' or 'A'.
-func hexDigits(x uint32, ten byte) uint64 {
-	const each = 0x0101010101010101
-	v := uint64(x)
-	v = (v<<16 | v) & 0x0000ffff0000ffff // four bits to a byte
-	v = (v<<8 | v) & 0x00ff00ff00ff00ff
-	v = (v<<4 | v) & 0x0f0f0f0f0f0f0f0f
-	letters := (v + 6*each) >> 4 & each // 1 in each byte of 10 or more
-	return v + '0'*each + letters*uint64(ten-'0'-10)
-}
-
 func uuidID(u [16]byte) ID {
-	return ID{kind: idUUID, hi: binary.BigEndian.Uint64(u[:8]), lo: binary.BigEndian.Uint64(u[8:])}
+	hi, lo := halves(&u)
+	return ID{kind: idUUID, hi: hi, lo: lo}
+}
+
+func halves(u *[16]byte) (hi, lo uint64) {
+	return binary.BigEndian.Uint64(u[:8]), binary.BigEndian.Uint64(u[8:])
 }
 
 func (id ID) uuid() (u [16]byte) {
@@ -464,8 +407,8 @@ func (v RawValue) ID() (id ID, err error) {
 	return id, nil
 }
 
-// read reads into an id that is zero [amqp 3.2.11 to 3.2.14], but returns the bytes of a string or
-// binary, which the caller makes its text. A symbol reads as a string, as in other fields.
+// read reads into an id that is zero [amqp 3.2.11 to 3.2.14], but returns the bytes of its text,
+// for the caller to copy or share. A symbol reads as a string, as in other fields.
 func (id *ID) read(r *wire.Reader) (text []byte) {
 	switch t := r.Next(); t {
 	case wire.String, wire.Symbol:
@@ -474,9 +417,10 @@ func (id *ID) read(r *wire.Reader) (text []byte) {
 		id.kind, id.lo = idUlong, r.Ulong()
 	case wire.UUID:
 		u := r.UUID()
-		id.kind, id.hi, id.lo = idUUID, binary.BigEndian.Uint64(u[:8]), binary.BigEndian.Uint64(u[8:])
+		id.kind = idUUID
+		id.hi, id.lo = halves(&u)
 	case wire.Binary:
-		id.kind, text = idBinary, r.Binary()
+		text = id.setHead(r.Binary())
 	default:
 		notAnID(r, t)
 	}

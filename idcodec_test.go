@@ -806,3 +806,38 @@ func TestParseIDEveryDigit(t *testing.T) {
 		}
 	}
 }
+
+// An ID holds the first bytes of a binary apart from the rest, so every length is a case.
+func TestBinaryIDsOfEveryLength(t *testing.T) {
+	distinct := map[ID]bool{}
+	for n := range 300 {
+		data := make([]byte, n)
+		distinct[must(IDFrom(data))] = true
+		for i := range data {
+			data[i] = byte(0xf1 + 37*i)
+		}
+		id, jms := must(IDFrom(data)), fmt.Sprintf("ID:AMQP_BINARY:%X", data)
+		require.Equal(t, jms, id.JMSMessageID())
+		require.Equal(t, id, must(ParseID(jms)))
+		require.Equal(t, data, id.Value())
+		require.Equal(t, data, must(id.CorrelationIDAsBytes()))
+
+		encoded := must((&amqp.Message{Properties: &amqp.MessageProperties{MessageID: data}}).MarshalBinary())
+		raw := parseRaw(t, encoded)
+		require.Equal(t, must(raw.Property(FieldMessageID)), RawValue(id.AppendTo(nil)))
+		require.Equal(t, id, must(raw.MessageID()))
+		s, _, err := Consumer{}.ViewRaw(raw, time.Time{}).Parts()
+		require.NoError(t, err)
+		clear(encoded)
+		require.Equal(t, id, s.MessageID)
+
+		for _, wrong := range []string{"0", "0G", "G0"} {
+			_, err := ParseID(jms + wrong)
+			require.ErrorIs(t, err, errNotBinary)
+		}
+		if n <= 16 {
+			require.Zero(t, testing.AllocsPerRun(5, func() { _, _ = ParseID(jms) }), jms)
+		}
+	}
+	require.Len(t, distinct, 300, "zeros of different lengths")
+}
