@@ -1282,19 +1282,24 @@ func typicalWriter() func(dst []byte) ([]byte, error) {
 // BenchmarkAppend encodes a whole message.
 func BenchmarkAppend(b *testing.B) {
 	p, payload := typicalProducer()
-	now := sentAt()
-	byName := map[string]any{"region": "north", "count": int32(3), "urgent": true}
-	w := Editor{Peer: p.Peer}
+	now, id := sentAt(), NewID().Value()
+	properties := map[string]any{"region": "north", "count": int32(3), "urgent": true}
 	ours := typicalWriter()
-	theirs := func() (*amqp.Message, error) {
-		var m amqp.Message
-		w.SetBytes(&m, payload)
-		w.SetCorrelationID(&m, ulongID(42))
-		if err := cmp.Or(w.SetReplyTo(&m, Destination{Kind: Queue, Name: "replies"}), w.SetType(&m, Some("order")), w.SetGroup(&m, Some("customer-4711"), Opt[int32]{}), w.SetProperties(&m, byName)); err != nil {
-			return nil, err
-		}
-		_, err := p.Prepare(&m, now)
-		return &m, err
+	theirs := func() (*amqp.Message, error) { // without this package
+		to, replyTo, subject, group, contentType, expires := "orders", "replies", "order", "customer-4711", "application/octet-stream", now.Add(time.Hour)
+		return &amqp.Message{
+			Header: &amqp.MessageHeader{Durable: true, Priority: 7, TTL: time.Hour},
+			Annotations: amqp.Annotations{
+				"x-opt-jms-dest": int8(0), "x-opt-jms-reply-to": int8(0), "x-opt-jms-msg-type": int8(3),
+				"x-opt-delivery-time": now.Add(time.Second).UnixMilli(),
+			},
+			Properties: &amqp.MessageProperties{
+				MessageID: id, CorrelationID: uint64(42), To: &to, ReplyTo: &replyTo, Subject: &subject, GroupID: &group,
+				ContentType: &contentType, CreationTime: &now, AbsoluteExpiryTime: &expires,
+			},
+			ApplicationProperties: properties,
+			Data:                  [][]byte{payload},
+		}, nil
 	}
 	requireAlike(b, func() (*amqp.Message, error) {
 		encoded, err := ours(nil)
