@@ -114,12 +114,15 @@ func readNumberOrWords(text []byte, words func(string) error, plain *uint8) erro
 	return nil
 }
 
-// readJSON passes a string to words, and reads other JSON into plain. Unknown fields are an error, as
+// readJSON reads an object into plain, and passes other JSON to words. Unknown fields are an error, as
 // they may be those of a struct that embeds the type, and would be lost.
 func readJSON[T uint8 | plainDestination | plainPeer](data []byte, words func([]byte) error, plain *T) error {
 	var text string
 	if bytes.HasPrefix(data, []byte(`"`)) && json.Unmarshal(data, &text) == nil {
 		return words([]byte(text))
+	}
+	if start := bytes.TrimSpace(data); !bytes.HasPrefix(start, []byte("{")) && string(start) != "null" {
+		return words(start) // a number, or an error that lists the words
 	}
 	read, decoder := *plain, json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()

@@ -75,3 +75,14 @@ func TestSetting(t *testing.T) {
 		{Product: productArtemis}: nil,
 	}, "kafka", "1")
 }
+
+func TestSettingOfAWrongJSONTypeListsTheWords(t *testing.T) {
+	for text, want := range map[string]string{
+		`{"Mode":true}`:         "want one of non-persistent, persistent",
+		`{"Mode":-1}`:           "want one of non-persistent, persistent",
+		`{"Peer":7}`:            "want one of artemis",
+		`{"Destination":["a"]}`: "want queue://NAME",
+	} {
+		require.ErrorContains(t, json.Unmarshal([]byte(text), new(Producer)), want, text)
+	}
+}
