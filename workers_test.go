@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
 	"math/rand/v2"
 	"net"
@@ -189,7 +190,7 @@ func TestWorkersKeepOrder(t *testing.T) {
 				}
 			}
 			f := newFakeSource(groups...)
-			w := &Workers{Handlers: 1 + random.IntN(8), Retries: 2}
+			w := &Workers{Handlers: 1 + random.IntN(8), Retries: 2, Logger: slog.New(slog.DiscardHandler)}
 			w.Held = max(1+random.IntN(64), w.Handlers)
 			var mu sync.Mutex
 			busy, most := map[string]bool{}, 0
