@@ -393,8 +393,6 @@ func (e *Editor) appendProperties(b []byte, s *Stamp, properties []Entry, hasFie
 	return endValue(b, start, SectionApplicationProperties.String(), wire.Map, n)
 }
 
-func setTwice(what, name string) error { return invalid(what, quote(name), "set twice") }
-
 // A nameSet finds duplicate names. It allocates only for many.
 type nameSet struct {
 	n    int

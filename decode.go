@@ -72,7 +72,7 @@ func scalarFrom(v any) scalar {
 		return uuidScalar(v)
 	case []any:
 		return scalar{typ: wire.List}
-	case map[string]any, map[any]any:
+	case map[string]any, map[any]any, map[amqp.Symbol]any, amqp.Annotations:
 		return scalar{typ: wire.Map}
 	case []bool, []int8, []int16, []int32, []int64, []uint16, []uint32, []uint64, []float32, []float64,
 		[]string, []amqp.Symbol, [][]byte, []time.Time, []amqp.UUID, []map[any]any:

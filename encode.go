@@ -175,9 +175,27 @@ func appendDescribed(b []byte, what string, d Described, depth int) (_ []byte, e
 	return appendAny(b, what, d.Value, depth+1)
 }
 
-// appendRare is appendAny for arrays and for go-amqp's unexported types.
+// appendRare is appendAny for arrays and for go-amqp's own types.
 func appendRare(b []byte, what string, v any, depth int) ([]byte, error) {
 	switch v := v.(type) {
+	case map[amqp.Symbol]any:
+		return appendMap(b, what, v, depth)
+	case amqp.Annotations: // like go-amqp, with strings as symbols
+		keyed := make(map[any]any, len(v))
+		for key, value := range v {
+			if err := checkAnnotationKey(v, key); err != nil {
+				return b, err
+			}
+			switch key := key.(type) {
+			case string:
+				keyed[amqp.Symbol(key)] = value
+			case amqp.Symbol, int, int64:
+				keyed[key] = value
+			default:
+				return b, invalid("key of the "+what, amqpTypeName(key), "want a string, amqp.Symbol or int64")
+			}
+		}
+		return appendMap(b, what, keyed, depth)
 	case []bool:
 		return appendArray(b, what, wire.Boolean, v)
 	case []int8:
@@ -299,3 +317,17 @@ func checkString(what, text string) error {
 	}
 	return checkSize(what, len(text))
 }
+
+// checkAnnotationKey returns an error for a key of a that is not a valid symbol, or not unique, once
+// go-amqp has written every string as a symbol.
+func checkAnnotationKey(a amqp.Annotations, key any) error {
+	name, _ := textFrom(key)
+	if _, isSymbol := key.(amqp.Symbol); isSymbol {
+		if _, twice := a[name]; twice {
+			return setTwice("annotation", name)
+		}
+	}
+	return checkSymbol("annotation", name)
+}
+
+func setTwice(what, name string) error { return invalid(what, quote(name), "set twice") }

@@ -559,15 +559,3 @@ func (s *Stamp) check(m *amqp.Message) error {
 	}
 	return nil
 }
-
-// checkAnnotationKey returns an error for a key of a that is not a valid symbol, or not unique, once
-// go-amqp has written every string as a symbol.
-func checkAnnotationKey(a amqp.Annotations, key any) error {
-	name, _ := textFrom(key)
-	if _, isSymbol := key.(amqp.Symbol); isSymbol {
-		if _, twice := a[name]; twice {
-			return setTwice("annotation", name)
-		}
-	}
-	return checkSymbol("annotation", name)
-}

@@ -11,6 +11,7 @@ import (
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/golden"
 	"github.com/amqpjms/amqpjms/internal/testsize"
+	"github.com/amqpjms/amqpjms/internal/wire"
 	"github.com/stretchr/testify/require"
 )
 
@@ -357,4 +358,30 @@ func TestWordsArePlainNames(t *testing.T) {
 			}
 		}
 	}
+}
+
+// go-amqp writes these types, though it never decodes to them.
+func TestAppendWritesGoAMQPsOwnTypes(t *testing.T) {
+	for _, value := range []any{
+		amqp.Annotations{"name": "v"}, amqp.Annotations{amqp.Symbol("name"): "v"}, amqp.Annotations{int64(7): "v"},
+		map[amqp.Symbol]any{"name": int32(1)},
+	} {
+		applied := &amqp.Message{Annotations: amqp.Annotations{"x-opt-a": value}}
+		require.NoError(t, Stamp{}.Apply(applied))
+		appended, err := Editor{}.Append(nil, Stamp{}, &Message{Annotations: []Entry{{"x-opt-a", value}}})
+		require.NoError(t, err, "%T", value)
+		content := func(encoded []byte) []byte {
+			r := wire.NewReader(must(parseRaw(t, encoded).Annotation("x-opt-a")))
+			r.Map() // go-amqp always uses the long form
+			return r.Remaining()
+		}
+		require.Equal(t, content(must(applied.MarshalBinary())), content(appended), "%#v", value)
+	}
+	_, err := Editor{}.Append(nil, Stamp{}, &Message{Annotations: []Entry{{"x-opt-a", amqp.Annotations{"k": 1, amqp.Symbol("k"): 2}}}})
+	require.ErrorContains(t, err, "set twice")
+
+	endless := amqp.Annotations{}
+	endless["self"] = map[amqp.Symbol]any{"self": endless}
+	_, err = Editor{}.Append(nil, Stamp{}, &Message{Body: Body{Value: endless}})
+	require.ErrorIs(t, err, wire.ErrTooDeep)
 }
