@@ -61,7 +61,9 @@ type Stamp struct {
 	DeliveryTime int64 // JMSDeliveryTime: time of send plus delay, set even if timestamps are disabled
 	Expiration   int64 // JMSExpiration, or 0
 
-	DeliveryDelay int64 // in milliseconds
+	// DeliveryDelay is in milliseconds. From Parts it is DeliveryTime minus Timestamp, so for a message
+	// without a timestamp it tells only that there was a delay.
+	DeliveryDelay int64
 
 	// DelayForm overrides Peer.Delay if it is set. [Producer.Stamp] leaves it unset.
 	//

@@ -127,7 +127,8 @@ func (f *Forwarder) removeNullBody(m *RawMessage, annotations []Entry) []Entry {
 // Forward returns a message that forwards m now, by the rules of [Forwarder.Append]. It shares most
 // parts with m, which does not change and must still be settled. go-amqp does not tell an
 // amqp-value null from a missing body, so both become what [Body.Outgoing] returns for the
-// kind that the annotation or content-type tells, or else for a null text. Other bodies stay.
+// kind that the annotation or content-type tells, or else for a null text; with Peer.NoNullBody that
+// is no body, which reads as bytes. Other bodies stay as go-amqp decoded them, symbols as strings.
 //
 // The error, a *[ValueError], is for a malformed header or delay, a relative delay without a
 // creation-time, a delay that is not over if the next peer cannot delay, and values that go-amqp

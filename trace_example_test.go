@@ -31,6 +31,9 @@ func (c carrier) Get(key string) string {
 
 func (c carrier) Set(key, value string) {
 	name := strings.ReplaceAll(key, "-", dash)
+	if amqpjms.CheckPropertyName(name) != nil {
+		return // baggage with such a name must not fail the send
+	}
 	others := slices.DeleteFunc(c.m.Properties, func(p amqpjms.Entry) bool { return p.Name == name })
 	c.m.Properties = append(others, amqpjms.Entry{Name: name, Value: value})
 }
@@ -48,6 +51,7 @@ func Example_traceContext() {
 	m := amqpjms.NewText("hello")
 	carrier{m}.Set("traceparent", "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01")
 	carrier{m}.Set("x-b3-sampled", "1")
+	carrier{m}.Set("uberctx-user.id", "7") // left out
 	encoded, err := amqpjms.Editor{}.Append(nil, amqpjms.Stamp{}, m)
 	if err != nil {
 		log.Fatal(err)
