@@ -2551,3 +2551,9 @@ func TestGroupsEntryDropped(t *testing.T) {
 	}
 	require.Equal(t, []int{0, 2, 3, 4, 5, 6, 7, 8, 9}, takes(c))
 }
+
+func TestGroupArgumentsTakeAValue(t *testing.T) {
+	a, _, err := GroupArgumentsFrom(map[string]any{"qpid.group_header_key": "h", "qpid.shared_msg_group": ValueOf("", true)})
+	require.NoError(t, err)
+	require.True(t, a.Shared)
+}

@@ -31,9 +31,12 @@ var errNoGroup = errors.New("want string, symbol, number, boolean, timestamp, uu
 
 // GroupKeyFrom returns the key for v: a string, an [amqp.Symbol], a bool, an integer, a float, a
 // [time.Time] (in milliseconds), an [amqp.UUID], a [uuid.UUID], a []byte, which it copies, or a
-// [RawValue] of such a type. nil, [amqp.Null] and a nil []byte give the zero GroupKey. Other types,
+// [RawValue] or [Value] of such a type. nil, [amqp.Null] and a nil []byte give the zero GroupKey. Other types,
 // invalid UTF-8 and symbols that are not ASCII are errors, of type *[ValueError].
 func GroupKeyFrom(v any) (GroupKey, error) {
+	if value, ok := v.(Value); ok && value.err == nil {
+		v = value.encoded()
+	}
 	if v, ok := v.(RawValue); ok {
 		k, text, err := v.group()
 		k.text = string(text)
