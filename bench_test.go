@@ -74,6 +74,13 @@ func BenchmarkIDs(b *testing.B) {
 		})
 	}
 	for _, row := range rows {
+		measure(b, "JMSMessageID/"+row.name, "amqpjms", func(b *testing.B) {
+			for b.Loop() {
+				_ = row.id.JMSMessageID()
+			}
+		})
+	}
+	for _, row := range rows {
 		measure(b, "ParseID/"+row.name, "amqpjms", func(b *testing.B) {
 			for b.Loop() {
 				if _, err := ParseID(row.jms); err != nil {
@@ -798,8 +805,10 @@ func kindsOfIDs(tb testing.TB) []struct {
 		{name: "string without ID:", jms: "ID:AMQP_NO_PREFIX:my-application-id"},
 		{name: "string with a marker", jms: "ID:AMQP_STRING:ID:AMQP_ULONG:my-id"},
 		{name: "ulong", jms: "ID:AMQP_ULONG:18446744073709551615"},
+		{name: "small ulong", jms: "ID:AMQP_ULONG:123456"},
 		{name: "uuid", jms: "ID:AMQP_UUID:0f1e2d3c-4b5a-6978-8796-a5b4c3d2e1f0"},
 		{name: "binary", jms: "ID:AMQP_BINARY:000102030405060708090A0B0C0D0E0F"},
+		{name: "long binary", jms: "ID:AMQP_BINARY:000102030405060708090A0B0C0D0E0F1011121314151617"},
 	}
 	for i := range rows {
 		var err error
@@ -1281,7 +1290,7 @@ func typicalWriter() func(dst []byte) ([]byte, error) {
 
 // BenchmarkAppend encodes a whole message.
 func BenchmarkAppend(b *testing.B) {
-	p, payload := typicalProducer()
+	_, payload := typicalProducer()
 	now, id := sentAt(), NewID().Value()
 	properties := map[string]any{"region": "north", "count": int32(3), "urgent": true}
 	ours := typicalWriter()
@@ -1319,16 +1328,6 @@ func BenchmarkAppend(b *testing.B) {
 		if err == nil {
 			_, err = m.MarshalBinary()
 		}
-		return err
-	}))
-	set, err := theirs()
-	require.NoError(b, err)
-	measure(b, "write, 256 B", "prepare-and-marshal", calling(func() error {
-		m := *set
-		if _, err := p.Prepare(&m, now); err != nil {
-			return err
-		}
-		_, err := m.MarshalBinary()
 		return err
 	}))
 }

@@ -374,10 +374,6 @@ func appendUUIDID(b []byte, hi, lo uint64) []byte {
 	return appendUUID(append(b, idPrefix+markerUUID...), hi, lo)
 }
 
-func appendBinaryID(b, s []byte) []byte {
-	return appendHex(append(b, idPrefix+markerBinary...), s)
-}
-
 func uuidID(u [16]byte) ID {
 	hi, lo := halves(&u)
 	return ID{kind: idUUID, hi: hi, lo: lo}
@@ -478,7 +474,7 @@ func (m *RawMessage) appendID(b []byte, field PropertiesField, as idField) ([]by
 			id := uuidID(r.UUID())
 			b = appendUUIDID(b, id.hi, id.lo)
 		case wire.Binary:
-			b = appendBinaryID(b, r.Binary())
+			b = appendHex(append(b, idPrefix+markerBinary...), r.Binary())
 		default:
 			notAnID(&r, t)
 		}

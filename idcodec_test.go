@@ -674,7 +674,10 @@ func TestIDAllocs(t *testing.T) {
 	dst := make([]byte, 0, 256)
 	for _, row := range kindsOfIDs(t) {
 		parse, value := 0.0, 1.0
-		if row.name == "binary" {
+		switch row.name {
+		case "binary":
+			value = 2
+		case "long binary":
 			parse, value = 1, 2
 		}
 		v := row.id.Value()

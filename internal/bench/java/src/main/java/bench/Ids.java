@@ -36,6 +36,12 @@ public class Ids {
     }
 
     @Benchmark
+    @Operation("IDs/JMSMessageID/{kind}/lib=qpid-jms")
+    public String sameString() {
+        return messageIdString();
+    }
+
+    @Benchmark
     @Operation("IDs/ParseID/{kind}/lib=qpid-jms")
     public Object idObject() throws IdConversionException {
         return AmqpMessageIdHelper.toIdObject(jms);

@@ -31,7 +31,7 @@ public final class Main {
                 .timeUnit(TimeUnit.NANOSECONDS)
                 .shouldFailOnError(true)
                 .forks(once ? 0 : 1)
-                .warmupIterations(once ? 0 : 3)
+                .warmupIterations(once ? 0 : 10)
                 .warmupTime(TimeValue.milliseconds(500))
                 .measurementIterations(once ? 1 : Integer.parseInt(args[2]))
                 .measurementTime(TimeValue.milliseconds(once ? 1 : 300))
