@@ -347,7 +347,7 @@ func (b Body) Bytes() ([]byte, error) {
 
 // Map returns the map of a MapMessage, never nil. It is shared with the body unless a value must be
 // converted, as in [Value.Raw]. Use [ValueOf] for JMS's conversions. The error, a *[ValueError], is
-// for another kind of message, an invalid body, or a key that is not a string.
+// for another kind of message, an invalid body, or a key that is not a string or symbol.
 func (b Body) Map() (map[string]any, error) {
 	if err := b.expect(MapMessage); err != nil {
 		return nil, err
@@ -363,18 +363,30 @@ func (b Body) Map() (map[string]any, error) {
 			}
 			return shownMap(v), nil
 		case map[any]any:
-			m := make(map[string]any, len(v))
-			for key, value := range v {
-				name, ok := key.(string)
-				if !ok {
-					return nil, b.wrong("map key is " + amqpTypeName(key) + ", not string")
-				}
-				m[name], _ = shown(value)
-			}
-			return m, nil
+			return byText(&b, v)
+		case amqp.Annotations:
+			return byText(&b, v)
+		case map[amqp.Symbol]any:
+			return byText(&b, v)
 		}
 	}
 	return nil, b.contradicts()
+}
+
+// byText returns a copy of the map of b, whose keys must be strings or symbols. If it has a text as
+// both, the string counts.
+func byText[K comparable](b *Body, values map[K]any) (map[string]any, error) {
+	m := make(map[string]any, len(values))
+	for key, value := range values {
+		name, ok := textFrom(key)
+		if !ok {
+			return nil, b.wrong("map key is " + amqpTypeName(key) + ", not string")
+		}
+		if _, had := m[name]; !had || any(key) == name {
+			m[name], _ = shown(value)
+		}
+	}
+	return m, nil
 }
 
 // Stream returns the values of a StreamMessage, never nil. It joins several sequences; a single one

@@ -85,6 +85,7 @@ func (m *Message) setFields(f *fieldSettings) {
 // Errors, of type *[ValueError], are those of Apply and of the Editor's setters, and duplicate
 // names; on error it returns dst unchanged. It allocates to grow dst, and for maps, prefixes of
 // reply-to, properties that set fields, escaped names, and more than 32 names in a section.
+// Unlike Apply, it takes a uuid.UUID or [Value] in annotations and bodies, but no pointer or amqp.ErrCond.
 func (e Editor) Append(dst []byte, s Stamp, m *Message) ([]byte, error) {
 	if m == nil {
 		return dst, invalid("message", "nil", "want a Message")
@@ -132,7 +133,11 @@ func (e Editor) Append(dst []byte, s Stamp, m *Message) ([]byte, error) {
 		h.TTL = headerTTL(int64(ttl))
 	}
 	past := m.history(&s)
-	b, err := e.appendAnnotations(h.AppendTo(dst), &s, m, body.Annotation, past)
+	b := dst
+	if cap(b) == 0 {
+		b = make([]byte, 0, m.likelySize())
+	}
+	b, err = e.appendAnnotations(h.AppendTo(b), &s, m, body.Annotation, past)
 	if err != nil {
 		return dst, err
 	}
@@ -149,6 +154,17 @@ func (e Editor) Append(dst []byte, s Stamp, m *Message) ([]byte, error) {
 		return dst, concealed(err)
 	}
 	return b, nil
+}
+
+// likelySize returns a size that most messages like m fit into.
+func (m *Message) likelySize() int {
+	const fields, entry = 320, 32
+	text, _ := m.Body.Value.(string)
+	n := fields + entry*(len(m.Properties)+len(m.Annotations)) + len(text)
+	for _, data := range m.Body.Data {
+		n += len(data)
+	}
+	return n
 }
 
 // setsField reports whether a property sets a field.
@@ -392,6 +408,8 @@ func (e *Editor) appendProperties(b []byte, s *Stamp, properties []Entry, hasFie
 	}
 	return endValue(b, start, SectionApplicationProperties.String(), wire.Map, n)
 }
+
+func setTwice(what, name string) error { return invalid(what, quote(name), "set twice") }
 
 // A nameSet finds duplicate names. It allocates only for many.
 type nameSet struct {

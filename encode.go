@@ -183,17 +183,13 @@ func appendRare(b []byte, what string, v any, depth int) ([]byte, error) {
 	case amqp.Annotations: // like go-amqp, with strings as symbols
 		keyed := make(map[any]any, len(v))
 		for key, value := range v {
-			if err := checkAnnotationKey(v, key); err != nil {
-				return b, err
+			if f := goamqp.CheckKey(v, key); f != nil {
+				return b, &ValueError{What: "key of the " + what, Value: amqpTypeName(key), Err: f.Err}
 			}
-			switch key := key.(type) {
-			case string:
-				keyed[amqp.Symbol(key)] = value
-			case amqp.Symbol, int, int64:
-				keyed[key] = value
-			default:
-				return b, invalid("key of the "+what, amqpTypeName(key), "want a string, amqp.Symbol or int64")
+			if name, ok := key.(string); ok {
+				key = amqp.Symbol(name)
 			}
+			keyed[key] = value
 		}
 		return appendMap(b, what, keyed, depth)
 	case []bool:
@@ -317,17 +313,3 @@ func checkString(what, text string) error {
 	}
 	return checkSize(what, len(text))
 }
-
-// checkAnnotationKey returns an error for a key of a that is not a valid symbol, or not unique, once
-// go-amqp has written every string as a symbol.
-func checkAnnotationKey(a amqp.Annotations, key any) error {
-	name, _ := textFrom(key)
-	if _, isSymbol := key.(amqp.Symbol); isSymbol {
-		if _, twice := a[name]; twice {
-			return setTwice("annotation", name)
-		}
-	}
-	return checkSymbol("annotation", name)
-}
-
-func setTwice(what, name string) error { return invalid(what, quote(name), "set twice") }

@@ -488,8 +488,8 @@ func (s *Stamp) annotate(had amqp.Annotations, kind any) (amqp.Annotations, erro
 		if _, stamped := annotationSource(name); stamped {
 			continue
 		}
-		if err := checkAnnotationKey(had, key); err != nil {
-			return nil, err
+		if f := goamqp.CheckKey(had, key); f != nil {
+			return nil, unwritable("annotation", f)
 		}
 		if !s.Peer.failsOnNullAnnotation() || !ValueOf(name, value).IsNull() {
 			a[key] = value
@@ -549,8 +549,8 @@ func (s *Stamp) check(m *amqp.Message) error {
 	}
 	for _, annotations := range [...]amqp.Annotations{m.DeliveryAnnotations, m.Footer} {
 		for key := range annotations {
-			if err := checkAnnotationKey(annotations, key); err != nil {
-				return err
+			if f := goamqp.CheckKey(annotations, key); f != nil {
+				return unwritable("annotation", f)
 			}
 		}
 	}

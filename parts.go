@@ -214,9 +214,7 @@ func (p *pending) readFields(raw *RawMessage, section []byte, s *Stamp, m *Messa
 func (p *pending) readProperties(raw *RawMessage, section []byte, s *Stamp, m *Message) error {
 	var r wire.Reader
 	_, n := enterMap(&r, section)
-	if n > 0 {
-		m.Properties = make([]Entry, 0, min(n, 32)) // do not trust n for the size
-	}
+	entries := make([]Entry, 0, min(n, 32)) // do not trust n for the size
 	for ; n > 0 && r.Err() == nil; n-- {
 		e := Entry{Name: stringOf(r.Text())}
 		switch t := r.Next(); {
@@ -237,10 +235,11 @@ func (p *pending) readProperties(raw *RawMessage, section []byte, s *Stamp, m *M
 			}
 			e.Value = v.value()
 		}
-		m.Properties = append(m.Properties, e)
+		entries = append(entries, e)
 	}
-	r.Done()
-	m.Properties = firstOfEach(m.Properties)
+	if r.Done(); len(entries) > 0 {
+		m.Properties = firstOfEach(entries)
+	}
 	return raw.sectionError(&r, SectionApplicationProperties)
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/amqpjms/amqpjms/internal/golden"
 	"github.com/amqpjms/amqpjms/internal/testsize"
 	"github.com/amqpjms/amqpjms/internal/wire"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -384,4 +385,39 @@ func TestAppendWritesGoAMQPsOwnTypes(t *testing.T) {
 	endless["self"] = map[amqp.Symbol]any{"self": endless}
 	_, err = Editor{}.Append(nil, Stamp{}, &Message{Body: Body{Value: endless}})
 	require.ErrorIs(t, err, wire.ErrTooDeep)
+}
+
+func TestBothWaysRefuseTheSameKeys(t *testing.T) {
+	for _, value := range []any{
+		amqp.Annotations{"é": 1}, amqp.Annotations{"a": 1, amqp.Symbol("a"): 2}, amqp.Annotations{1.5: 1},
+		amqp.Annotations{7: 1, int64(7): 2}, map[any]any{7: 1, int64(7): 2}, map[any]any{uint(7): 1, uint64(7): 2},
+	} {
+		assert.Error(t, Stamp{}.Apply(&amqp.Message{Value: value}), "%#v", value)
+		_, err := Editor{}.Append(nil, Stamp{}, &Message{Body: Body{Value: value}})
+		assert.ErrorContains(t, err, "key of the body", "%#v", value)
+	}
+}
+
+func TestBothViewsReadSymbolKeysOfAMap(t *testing.T) {
+	for _, value := range []any{map[amqp.Symbol]any{"a": true}, amqp.Annotations{"a": true}, map[any]any{amqp.Symbol("a"): true}} {
+		m := &amqp.Message{Annotations: amqp.Annotations{AnnotationMessageKind: int8(MapMessage)}, Value: value}
+		for _, v := range []View{{Message: m}, Consumer{}.ViewRaw(parseRaw(t, must(m.MarshalBinary())), time.Time{})} {
+			got, err := v.Map()
+			require.NoError(t, err, "%T", value)
+			require.Equal(t, map[string]any{"a": true}, got)
+		}
+	}
+}
+
+func TestPartsWithOnlyThePeersProperty(t *testing.T) {
+	peer := Peer{Delay: DelayProperty}
+	s := must(Producer{Peer: peer, DeliveryDelay: time.Second}.Stamp(sentAt(), ID{}))
+	_, m, err := Consumer{Peer: peer}.ViewRaw(parseRaw(t, must(Editor{}.Append(nil, s, NewText("x")))), sentAt()).Parts()
+	require.NoError(t, err)
+	require.Nil(t, m.Properties)
+}
+
+func TestAppendToNilAllocatesOnce(t *testing.T) {
+	write := typicalWriter()
+	require.EqualValues(t, 1, testing.AllocsPerRun(10, func() { must(write(nil)) }))
 }

@@ -74,6 +74,7 @@ var (
 	ErrNil        = errors.New("go-amqp cannot write it: nil")
 	ErrNoType     = errors.New("not an AMQP type")
 	ErrNotUTF8    = errors.New("not valid UTF-8")
+	ErrTwice      = errors.New("set twice")
 	ErrNotASCII   = errors.New("not ASCII")
 )
 
@@ -213,6 +214,9 @@ func (w Writer) checkKeyed(m map[any]any, annotations bool, depth int) (change b
 				f = &Fault{Value: key, Err: ErrNotWritten}
 			}
 		}
+		if f == nil && hasWiderTwin(m, key) {
+			f = &Fault{IsKey: true, Value: key, Err: ErrTwice}
+		}
 		if f != nil {
 			return false, f
 		}
@@ -223,6 +227,32 @@ func (w Writer) checkKeyed(m map[any]any, annotations bool, depth int) (change b
 		change = change || c || d
 	}
 	return change, nil
+}
+
+// hasWiderTwin reports whether m has an int or uint key also in the type that it is written as.
+func hasWiderTwin(m map[any]any, key any) (has bool) {
+	switch key := key.(type) {
+	case int:
+		_, has = m[int64(key)]
+	case uint:
+		_, has = m[uint64(key)]
+	}
+	return has
+}
+
+// CheckKey checks that a key of a is valid and unique once go-amqp has written every string as a
+// symbol. [Writer.Sections] checks only the type of a section's keys, so that they can be forwarded.
+func CheckKey(a amqp.Annotations, key any) *Fault {
+	switch key := key.(type) {
+	case string:
+		return checkSymbol(amqp.Symbol(key))
+	case amqp.Symbol:
+		if _, twice := a[string(key)]; twice {
+			return &Fault{Value: key, Err: ErrTwice}
+		}
+		return checkSymbol(key)
+	}
+	return checkAnnotationKey(key)
 }
 
 func checkAnnotationKey(key any) *Fault {
@@ -291,6 +321,11 @@ func (w Writer) checkRare(v any, depth int) (change bool, f *Fault) {
 		case amqp.ErrCond:
 			return false, checkSymbol(amqp.Symbol(x))
 		case amqp.Annotations:
+			for key := range x {
+				if f := CheckKey(x, key); f != nil {
+					return false, f
+				}
+			}
 			return w.checkKeyed(x, true, depth)
 		case map[amqp.Symbol]any:
 			return checkNamed(w, x, checkSymbol, depth)
