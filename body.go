@@ -373,8 +373,7 @@ func (b Body) Map() (map[string]any, error) {
 	return nil, b.contradicts()
 }
 
-// byText returns a copy of the map of b, whose keys must be strings or symbols. If it has a text as
-// both, the string counts.
+// byText returns a copy of the map of b, whose keys must be strings or symbols with different texts.
 func byText[K comparable](b *Body, values map[K]any) (map[string]any, error) {
 	m := make(map[string]any, len(values))
 	for key, value := range values {
@@ -382,9 +381,10 @@ func byText[K comparable](b *Body, values map[K]any) (map[string]any, error) {
 		if !ok {
 			return nil, b.wrong("map key is " + amqpTypeName(key) + ", not string")
 		}
-		if _, had := m[name]; !had || any(key) == name {
-			m[name], _ = shown(value)
+		if _, had := m[name]; had {
+			return nil, b.wrong("map has a key as both string and symbol")
 		}
+		m[name], _ = shown(value)
 	}
 	return m, nil
 }

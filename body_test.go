@@ -231,6 +231,7 @@ func TestBodies(t *testing.T) {
 		{MapMessage, Body{Value: map[any]any{"a": nil}}, map[string]any{"a": nil}},
 		{MapMessage, Body{Value: map[any]any{int32(1): nil}}, nil},
 		{MapMessage, Body{Value: map[any]any{amqp.Symbol("a"): nil}}, map[string]any{"a": nil}},
+		{MapMessage, Body{Value: map[any]any{"a": true, amqp.Symbol("a"): false}}, nil},
 		{MapMessage, Body{Value: []any{}}, nil},
 		{MapMessage, Body{Data: one}, nil},
 		{StreamMessage, Body{}, []any{}},
