@@ -6,8 +6,14 @@ import (
 	"encoding/json"
 	"encoding/xml"
 	"fmt"
+	"log/slog"
+	"math"
 	"strconv"
 	"strings"
+	"time"
+
+	"github.com/amqpjms/amqpjms/internal/selector"
+	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
 // These types read words but have no MarshalText, which would change the JSON that they write.
@@ -187,4 +193,194 @@ func (v vocabulary[T]) set(to *T, what, text string) error {
 		}
 	}
 	return invalid(what, quote(text), "want one of "+strings.Join(choices, ", "))
+}
+
+// MarshalJSON returns the JSON of the value, or {} if it is unset.
+func (o Opt[T]) MarshalJSON() ([]byte, error) {
+	if !o.ok {
+		return []byte("{}"), nil
+	}
+	return json.Marshal(&o.v)
+}
+
+// UnmarshalJSON reads the JSON of a T. It reads {} and null as unset, even if a T could have written
+// them. On error it leaves o unchanged.
+func (o *Opt[T]) UnmarshalJSON(data []byte) error {
+	var compact bytes.Buffer
+	if err := json.Compact(&compact, data); err != nil {
+		return err
+	}
+	var read Opt[T]
+	if text := compact.String(); text != "{}" && text != "null" {
+		if err := json.Unmarshal(data, &read.v); err != nil {
+			return err
+		}
+		read.ok = true
+	}
+	*o = read
+	return nil
+}
+
+// valueJSON is the JSON of a Value.
+type valueJSON struct {
+	Type    string          `json:",omitzero"`
+	Value   json.RawMessage `json:",omitzero"`
+	Encoded []byte          `json:",omitzero"`
+	Error   string          `json:",omitzero"`
+}
+
+// MarshalJSON shows the value with its AMQP type, as in {"Type":"int","Value":7}, or {} if it is
+// absent. In place of Value, one that JSON cannot express has Encoded, its AMQP encoding, and a
+// malformed one has Error. The JSON is for logs and reports: it does not load into a Value.
+func (v Value) MarshalJSON() ([]byte, error) {
+	if !v.exists {
+		return []byte("{}"), nil
+	}
+	content, err := v.Raw()
+	if err != nil {
+		return json.Marshal(valueJSON{Error: err.Error()})
+	}
+	out := valueJSON{Type: v.Type()}
+	if _, encoded := content.(RawValue); !encoded && !v.s.isText() && v.s.typ != wire.Timestamp {
+		out.Value, _ = json.Marshal(content) // fails for NaN, and for keys that are not strings
+	}
+	if out.Value == nil {
+		if text, err := v.Text(); err == nil {
+			out.Value, _ = json.Marshal(text)
+		} else if out.Encoded, err = appendAny(nil, v.label(), v.encoded(), 0); err != nil {
+			out = valueJSON{Error: err.Error()}
+		}
+	}
+	return json.Marshal(out)
+}
+
+// MarshalJSON shows the key with its type and its text, as in {"Type":"string","Value":"a"}, or {}
+// for no group. The JSON is for logs and reports: it does not load into a GroupKey.
+func (k GroupKey) MarshalJSON() ([]byte, error) {
+	if k.IsZero() {
+		return []byte("{}"), nil
+	}
+	text := k.text
+	if k.kind != wire.String {
+		text = k.String()
+		text = text[strings.IndexByte(text, ' ')+1:] // without the type
+	}
+	return json.Marshal(struct{ Type, Value string }{k.kind.String(), text})
+}
+
+// maxLogged is the number of bytes that a log shows of a field.
+const maxLogged = 256
+
+// LogValue returns the kind and the JMS header fields of the message for log/slog, and never its
+// body, properties or annotations. It omits absent fields, shows unreadable ones as "(unreadable)",
+// and cuts text after 256 bytes.
+func (v View) LogValue() slog.Value {
+	var attrs []slog.Attr
+	text := func(key, s string, err error) {
+		if err != nil {
+			s = "(unreadable)" // the error could quote a property
+		} else if len(s) > maxLogged {
+			s = strings.ToValidUTF8(s[:maxLogged], "") + "…"
+		}
+		if s != "" {
+			attrs = append(attrs, slog.String(key, s))
+		}
+	}
+	destination := func(key string, read func() (Destination, error)) {
+		if d, err := read(); err != nil || !d.IsZero() {
+			text(key, d.String(), err)
+		}
+	}
+	instant := func(key string, read func() (int64, error)) {
+		if ms, err := read(); err != nil || ms != 0 { // not slog.Time, whose JSON ends with the year 9999
+			text(key, time.UnixMilli(ms).UTC().Format(time.RFC3339Nano), err)
+		}
+	}
+
+	kind, err := v.Kind()
+	text("kind", kind.String(), err)
+	id, err := v.MessageID()
+	text("id", id.JMSMessageID(), err)
+	id, err = v.CorrelationID()
+	text("correlation_id", id.JMSCorrelationID(), err)
+	destination("destination", v.Destination)
+	destination("reply_to", v.ReplyTo)
+	jmsType, err := v.Type()
+	text("type", jmsType.Or(""), err)
+	instant("timestamp", v.Timestamp)
+	instant("expiration", v.Expiration)
+	return slog.GroupValue(append(attrs,
+		slog.String("mode", v.DeliveryMode().String()),
+		slog.Int("priority", v.Priority()),
+		slog.Int("delivery_count", int(v.DeliveryCount())))...)
+}
+
+// SelectorLiteral returns a value in the syntax of selectors, so that "p = " + literal selects just the
+// messages whose property p has that value. Use it for all input that becomes part of a selector. After
+// LIKE, % and _ are still wildcards.
+//
+// The value can be a string, bool, integer, float, uuid or time.Time, or a [Value] of one. The error, a
+// *[ValueError], is for other types, nil, invalid UTF-8, NaN, infinities and integers above 2^63-1.
+func SelectorLiteral(value any) (string, error) {
+	const what = "selector literal"
+	v := ValueOf(what, value)
+	var number string
+	switch n, bits := v.s.integer(); {
+	case v.err != nil:
+		return "", v.err
+	case v.IsNull():
+		return "", invalid(what, "null", "equals nothing: write IS NULL")
+	case v.s.isText():
+		text := v.s.string()
+		if err := checkText(what, text); err != nil {
+			return "", err
+		}
+		return selector.Quote(text), nil
+	case v.s.typ == wire.Boolean:
+		return strings.ToUpper(strconv.FormatBool(v.s.bits != 0)), nil
+	case bits > 0:
+		number = strconv.FormatInt(n, 10)
+	case v.s.typ == wire.Ulong:
+		return "", invalid(what, strconv.FormatUint(v.s.bits, 10), "out of range of long")
+	case v.s.typ == wire.Float || v.s.typ == wire.Double: // always as a double: brokers refuse the suffix f
+		f := math.Float64frombits(v.s.bits)
+		if number = strconv.FormatFloat(f, 'g', -1, 64); math.IsNaN(f) || math.IsInf(f, 0) {
+			return "", invalid(what, number, "not a finite number")
+		}
+		if !strings.ContainsAny(number, ".e") {
+			number += ".0"
+		}
+	default:
+		return "", invalid(what, v.typeName(), "want a string, bool, number, uuid or time")
+	}
+	if number[0] == '-' { // after another minus, brokers would read a comment
+		number = "(" + number + ")"
+	}
+	return number, nil
+}
+
+// MarshalText returns the selector's original text.
+func (s Selector) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
+
+// UnmarshalText parses a selector like [ParseSelector]. On error s does not change.
+func (s *Selector) UnmarshalText(text []byte) error {
+	parsed, err := ParseSelector(string(text))
+	if err == nil {
+		*s = parsed
+	}
+	return err
+}
+
+// UnmarshalJSON parses a selector in a JSON string. Null leaves s as it is, and so does {}, which
+// earlier releases wrote for every selector.
+func (s *Selector) UnmarshalJSON(data []byte) error {
+	var object map[string]json.RawMessage
+	if json.Unmarshal(data, &object) == nil && len(object) == 0 {
+		return nil
+	}
+	var text string
+	if json.Unmarshal(data, &text) != nil {
+		return invalid("selector", quote(data), "want a JSON string")
+	}
+	return s.UnmarshalText([]byte(text))
 }

@@ -100,35 +100,12 @@ func (o Outcome) settle(ctx context.Context, r source, m *amqp.Message) error {
 	return &ValueError{What: "outcome", Value: strconv.Itoa(int(o)), Err: errors.New("want 1 to 5")}
 }
 
-// rejection returns the error of the rejected outcome for a message that failed.
-func (p *Peer) rejection(cause error) *amqp.Error {
-	e := &amqp.Error{Condition: amqp.ErrCondInternalError, Description: summary(cause)}
-	if p.Product == productServiceBus { // go-amqp writes the keys as strings, for which Broker-J closes the connection
-		e.Condition, e.Info = "com.microsoft:dead-letter", map[string]any{propertyDeadLetterReason: e.Description}
-	}
-	return e
-}
-
 // summary returns the first paragraph of an error as short, valid text. A stack trace is never in it.
 func summary(err error) string {
 	const most = 400 // fits the smallest frame [amqp 2.7.1]
 	text, _, _ := strings.Cut(fmt.Sprint(err), "\n\n")
 	text, _, _ = strings.Cut(text, "\ngoroutine ")
 	return strings.ToValidUTF8(text[:min(len(text), most)], "?")
-}
-
-// expiredOutcome returns the outcome of an expired message, which is that of Qpid JMS.
-func (p *Peer) expiredOutcome() Outcome {
-	if p.Product == productServiceBus { // would defer it
-		return ModifiedFailed
-	}
-	return ModifiedUndeliverableHere
-}
-
-// countsReleases reports whether a release may count toward a limit of deliveries, as on RabbitMQ's
-// quorum queues before 4.3.
-func (p *Peer) countsReleases() bool {
-	return p.isRabbitMQ() && !p.RetriesLater // which only 4.3 can
 }
 
 // RetryLater returns options for go-amqp's Receiver.ModifyMessage that ask for redelivery at a

@@ -147,21 +147,6 @@ type Peer struct {
 	CorrelationIDs IDForm // spelling in selectors
 }
 
-// Names of the predefined peers.
-const (
-	productArtemis    = "ActiveMQ Artemis"
-	productActiveMQ   = "ActiveMQ Classic"
-	productBrokerJ    = "Qpid Broker-J"
-	productRabbitMQ   = "RabbitMQ"
-	productRabbitMQ3  = "RabbitMQ 3"
-	productServiceBus = "Azure Service Bus"
-)
-
-// isRabbitMQ reports whether the peer is any version of RabbitMQ.
-func (p *Peer) isRabbitMQ() bool {
-	return p.Product == productRabbitMQ || p.Product == productRabbitMQ3
-}
-
 // Artemis returns the peer ActiveMQ Artemis (2.40.0 to 2.55.0).
 func Artemis() Peer {
 	return Peer{Product: productArtemis, Delay: DelayAbsolute, CorrelationIDs: IDFormJMS,
@@ -309,7 +294,3 @@ func markedAnyhow(s string) bool {
 	without, _ := cutMarker(idPrefix + s)
 	return with+without != ""
 }
-
-// failsOnNullAnnotation reports whether the peer accepts a message annotation that is null, and then
-// ends the connection of every consumer.
-func (p *Peer) failsOnNullAnnotation() bool { return p.Product == productRabbitMQ }
