@@ -47,7 +47,7 @@ func unindented(code string) string {
 // Each Go block of the manual consists of consecutive lines of an example or of the replier.
 func TestManualShowsCompiledCode(t *testing.T) {
 	var compiled string
-	for _, source := range filesMatching(t, "*example_test.go", "internal/cmd/replier/main.go") {
+	for _, source := range filesMatching(t, "example_*_test.go", "internal/cmd/replier/main.go") {
 		compiled += unindented(source)
 	}
 	blocks := 0

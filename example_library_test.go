@@ -1,3 +1,5 @@
+// Examples for a client library or gateway that has a message type of its own.
+
 package amqpjms_test
 
 import (

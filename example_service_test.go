@@ -1,0 +1,620 @@
+// Examples for a Go service: first the mapping on go-amqp's messages, then the Client, and then a
+// connection of your own.
+
+package amqpjms_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+)
+
+// A Go service sends a JMS application a reminder that is delivered tomorrow.
+func ExampleProducer() {
+	// What conn.Properties() of go-amqp returned.
+	peer, known := amqpjms.DetectPeer(map[string]any{"product": "ActiveMQ", "version": "6.3.1"})
+	if !known {
+		log.Fatal("unknown broker: set the fields of a Peer")
+	}
+	reminders := amqpjms.Producer{
+		Peer:          peer,
+		Destination:   amqpjms.Destination{Kind: amqpjms.Queue, Name: "reminders"},
+		Priority:      amqpjms.Some[uint8](7),
+		TimeToLive:    48 * time.Hour,
+		DeliveryDelay: 24 * time.Hour,
+	}
+	msg := new(amqp.Message)
+	if err := (amqpjms.Editor{Peer: peer}).SetText(msg, "Your parcel waits at the station."); err != nil {
+		log.Fatal(err)
+	}
+	now := time.Date(2026, 11, 30, 8, 0, 0, 0, time.UTC) // time.Now()
+	stamp, err := reminders.Prepare(msg, now)
+	if err != nil {
+		log.Fatal(err)
+	}
+	// A sender without an address serves all destinations:
+	//	sender, err := session.NewSender(ctx, "", nil)
+	//	err = amqpjms.Send(ctx, sender, msg)
+	fmt.Println("to", stamp.Address)
+	fmt.Println("delivered", time.UnixMilli(stamp.DeliveryTime).UTC())
+	fmt.Println("expires", time.UnixMilli(stamp.Expiration).UTC())
+
+	// Where the broker cannot delay, nothing is sent.
+	reminders.Peer = amqpjms.RabbitMQ()
+	_, err = reminders.Prepare(msg, now)
+	fmt.Println(err)
+
+	// Output:
+	// to queue://reminders
+	// delivered 2026-12-01 08:00:00 +0000 UTC
+	// expires 2026-12-02 08:00:00 +0000 UTC
+	// amqpjms: delivery delay 24h0m0s: the peer cannot delay (Producer.Peer)
+}
+
+// An order for a JMS application. Other kinds of message are set by SetText, SetBytes, SetStream and SetObject.
+func ExampleEditor() {
+	w := amqpjms.Editor{Peer: amqpjms.Artemis()}
+	m := new(amqp.Message)
+	if err := w.SetMap(m, map[string]any{"article": int64(4711), "price": 42.5}); err != nil {
+		log.Fatal(err)
+	}
+	if err := w.SetProperties(m, map[string]any{"region": "north", "JMSXGroupID": "customer 7"}); err != nil {
+		log.Fatal(err)
+	}
+	if err := w.SetReplyTo(m, amqpjms.Destination{Kind: amqpjms.Queue, Name: "confirmations"}); err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(m.Annotations)
+	fmt.Println(m.ApplicationProperties, *m.Properties.GroupID, *m.Properties.ReplyTo)
+
+	// A Go int is not a type of JMS.
+	fmt.Println(w.SetProperty(m, "items", 3))
+	// Output:
+	// map[x-opt-jms-msg-type:2 x-opt-jms-reply-to:0]
+	// map[region:north] customer 7 confirmations
+	// amqpjms: property "items" of type int: want bool, int8, int16, int32, int64, float32, float64, string or nil
+}
+
+// A Go service reads a message of any kind, and its properties with JMS's conversions.
+func ExampleConsumer_View() {
+	m := &amqp.Message{
+		Header:                &amqp.MessageHeader{Durable: true, Priority: 4},
+		Annotations:           amqp.Annotations{"x-opt-jms-msg-type": int8(2)},
+		ApplicationProperties: map[string]any{"retries": uint8(3)},
+		Value:                 map[string]any{"ratio": float32(0.5)},
+	}
+	v := amqpjms.Consumer{}.View(m, time.Now())
+	kind, err := v.Kind()
+	if err != nil {
+		log.Fatal(err)
+	}
+	switch kind {
+	case amqpjms.MapMessage:
+		values, err := v.Map()
+		if err != nil {
+			log.Fatal(err)
+		}
+		ratio, err := amqpjms.ValueOf("ratio", values["ratio"]).Double()
+		fmt.Println(ratio, err)
+	case amqpjms.TextMessage, amqpjms.BytesMessage:
+		payload, err := v.Payload() // whatever section it is in
+		fmt.Println(string(payload), err)
+	}
+	retries, err := v.Property("retries").Int()
+	fmt.Println(retries, err)
+	_, err = v.Property("retries").Byte()
+	fmt.Println(err)
+	// Output:
+	// 0.5 <nil>
+	// 3 <nil>
+	// amqpjms: property "retries" ubyte: cannot be read as byte
+}
+
+// A Go service answers the request of a JMS application, which waits on a temporary queue for a message with the
+// correlation id that it expects.
+func ExampleView_Reply() {
+	peer := amqpjms.ActiveMQ()
+	prices := amqpjms.Consumer{Peer: peer, Destination: amqpjms.Destination{Kind: amqpjms.Queue, Name: "prices"}}
+	m := receive("PRICE?") // from an amqp.Receiver
+	request := prices.View(m, time.Now())
+	text, err := request.Text()
+	if err != nil {
+		log.Fatal(err) // of the body alone: the rest of the message can be read
+	}
+	if text.Or("") != "PRICE?" {
+		return
+	}
+	reply, to, err := request.Reply(amqpjms.CorrelationIDFirst)
+	if err != nil {
+		log.Fatal(err) // the request does not ask for a reply
+	}
+	if err := (amqpjms.Editor{Peer: peer}).SetText(reply, "42 EUR"); err != nil {
+		log.Fatal(err)
+	}
+	producer := amqpjms.Producer{Peer: peer, Destination: to, TimeToLive: time.Minute}
+	stamp, err := producer.Prepare(reply, time.Now())
+	if err != nil {
+		log.Fatal(err)
+	}
+	// err = amqpjms.Send(ctx, sender, reply), with an amqp.Sender to stamp.Address, or to no address
+	fmt.Println(stamp.Destination.Kind, stamp.Address, reply.Properties.CorrelationID, reply.Value)
+	// Output: temporary queue temp-queue://ID:1:1 ID:request-1 42 EUR
+}
+
+// receive returns a request as go-amqp decodes it.
+func receive(text string) *amqp.Message {
+	replyTo := "temp-queue://ID:1:1"
+	return &amqp.Message{
+		Annotations: amqp.Annotations{"x-opt-jms-msg-type": int8(5), "x-opt-jms-reply-to": int8(2)},
+		Properties:  &amqp.MessageProperties{MessageID: "ID:request-1", ReplyTo: &replyTo},
+		Value:       text,
+	}
+}
+
+// A Go service finds the request to which a JMS application replied: it keeps the ids that it sent, whatever their type.
+func ExampleID() {
+	sent, err := amqpjms.IDFrom(uint64(42)) // msg.Properties.MessageID
+	if err != nil {
+		log.Fatal(err)
+	}
+	requests := map[amqpjms.ID]string{sent: "price of 4711"}
+	fmt.Println("JMSMessageID", sent.JMSMessageID())
+
+	// What the application set as JMSCorrelationID.
+	id, err := amqpjms.ParseID("ID:AMQP_ULONG:42")
+	fmt.Println(requests[id], err)
+	// Output:
+	// JMSMessageID ID:AMQP_ULONG:42
+	// price of 4711 <nil>
+}
+
+// A requester selects its reply by a correlation id, which survives brokers that change the message id.
+func Example_replySelector() {
+	peer, request := amqpjms.Artemis(), new(amqp.Message)
+	editor := amqpjms.Editor{Peer: peer}
+	id := amqpjms.NewID()
+	editor.SetCorrelationID(request, id)
+	selector, err := peer.ReplySelector(id)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(selector) // for Consumer.Selector
+}
+
+// A program that writes messages without this package finds what a broker or a JMS application would misread.
+func ExampleCheckMessage() {
+	m := &amqp.Message{
+		Annotations: amqp.Annotations{"x-opt-jms-dest": uint8(0)},
+		Properties:  &amqp.MessageProperties{MessageID: uint64(7)},
+	}
+	problems, err := amqpjms.CheckMessage(m, amqpjms.RabbitMQ())
+	if err != nil {
+		log.Fatal(err)
+	}
+	for _, p := range problems {
+		fmt.Println(p)
+	}
+	// Output:
+	// header: RabbitMQ: durable is unset: read as true before 4.2, false since
+	// annotation x-opt-jms-dest: Qpid JMS: got ubyte, want byte: ignored
+	// message-id: RabbitMQ: ulong: AMQP 0-9-1 clients get it as text
+	// body: RabbitMQ: no section: ends the session (4.0) or the link (4.3)
+}
+
+// A bridge passes a message on from one broker to another. What belongs to the delivery that is over stays behind.
+func ExampleForwarder_Forward() {
+	m := &amqp.Message{
+		DeliveryTag:         []byte{1},
+		Header:              &amqp.MessageHeader{Durable: true, Priority: 4, DeliveryCount: 2},
+		DeliveryAnnotations: amqp.Annotations{"x-opt-hop": true},
+		Annotations:         amqp.Annotations{"x-opt-custom": "kept"},
+		Data:                [][]byte{{1}, {2}},
+	}
+	out, err := amqpjms.Forwarder{From: amqpjms.Artemis(), To: amqpjms.RabbitMQ()}.Forward(m, time.Now())
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(out.DeliveryTag, out.Header.DeliveryCount, out.DeliveryAnnotations, out.Annotations, out.Data)
+	// Output: [] 0 map[] map[x-opt-custom:kept] [[1] [2]]
+}
+
+func ExampleConsumer_Check() {
+	c := amqpjms.Consumer{
+		Peer:        amqpjms.Artemis(),
+		Destination: amqpjms.Destination{Kind: amqpjms.Topic, Name: "alerts"},
+		Selector:    "JMSPriority > 4",
+	}
+	for _, problem := range c.Check() {
+		fmt.Println(problem)
+	}
+	// Output:
+	// selector: ActiveMQ Artemis: "JMSPriority" is null in a subscription; write AMQPriority
+}
+
+func ExampleSelectorLiteral() {
+	customer, err := amqpjms.SelectorLiteral("O'Brien")
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println("customer = " + customer)
+	// Output:
+	// customer = 'O''Brien'
+}
+
+// A configuration file gives the settings of a producer, and flags override them.
+func Example_configuration() {
+	var p amqpjms.Producer
+	file := `{"peer": "artemis", "destination": "queue://orders", "mode": "persistent", "priority": 9}`
+	if err := json.Unmarshal([]byte(file), &p); err != nil {
+		log.Fatal(err)
+	}
+
+	flags := flag.NewFlagSet("send", flag.ContinueOnError)
+	flags.Var(&p.Destination, "to", "the destination")
+	flags.Var(&p.Mode, "mode", "the delivery mode")
+	flags.Func("peer", "the broker", p.Peer.Set)
+	if err := flags.Parse([]string{"-to", "topic://news"}); err != nil {
+		log.Fatal(err)
+	}
+
+	fmt.Printf("%s, %v, %v, %v\n", p.Peer.Product, p.Destination, p.Mode, p.Priority)
+	fmt.Println(flags.Set("mode", "durable"))
+	// Output:
+	// ActiveMQ Artemis, topic news, PERSISTENT, 9
+	// amqpjms: delivery mode "durable": want one of non-persistent, persistent
+}
+
+func ExampleClient_Send() {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(context.Background())
+
+	order := amqpjms.NewText("3 apples")
+	order.GroupID = amqpjms.Some("customer-7")
+	order.Properties = []amqpjms.Entry{{Name: "quantity", Value: 3}}
+	stamp, err := client.Send(ctx, amqpjms.Producer{Destination: amqpjms.Queue.Named("orders")}, order)
+	switch {
+	case errors.Is(err, amqpjms.ErrOutcomeUnknown):
+		log.Printf("%v may still arrive: %v", stamp.MessageID, err)
+	case err != nil:
+		log.Printf("safe to send again: %v", err)
+	}
+}
+
+func ExampleClient_Request() {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(context.Background())
+
+	prices := amqpjms.Producer{Destination: amqpjms.Queue.Named("prices"), TimeToLive: 10 * time.Second}
+	reply, err := client.Request(ctx, prices, amqpjms.NewText("apples"))
+	if err != nil {
+		log.Print(err)
+		return
+	}
+	text, err := reply.Text()
+	if err != nil {
+		log.Print(err)
+		return
+	}
+	fmt.Println(text.Or(""))
+}
+
+// A durable subscriber also gets what was published while it was away. This one handles 16 messages
+// at once, but those with the same JMSXGroupID in order.
+func ExampleClient_Consume() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", &amqpjms.ClientOptions{ClientID: "billing"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(context.Background())
+
+	sales := amqpjms.Consumer{Destination: amqpjms.Topic.Named("sales"), Subscription: "invoices", Durable: true}
+	err = client.Consume(ctx, sales, &amqpjms.ConsumeOptions{Handlers: 16}, func(_ context.Context, sale amqpjms.View) error {
+		text, err := sale.Text()
+		if err != nil {
+			return amqpjms.Permanent(err)
+		}
+		_, err = fmt.Println(text.Or(""))
+		return err // an error is retried, while the sale's group waits
+	})
+	if err != nil {
+		log.Print(err)
+	}
+}
+
+// An order that fails five times moves to a queue for dead letters.
+func ExampleClient_Consume_deadLetters() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(context.Background())
+
+	orders := amqpjms.Consumer{Destination: amqpjms.Queue.Named("orders")}
+	options := &amqpjms.ConsumeOptions{Attempts: 5, DeadLetter: amqpjms.Queue.Named("orders.dead")}
+	err = client.Consume(ctx, orders, options, func(context.Context, amqpjms.View) error {
+		return errors.New("out of stock") // becomes the property DeadLetterReason
+	})
+	if err != nil {
+		log.Print(err)
+	}
+}
+
+// Once their cause is fixed, dead letters are sent back. Each leaves its queue only when the broker
+// has the copy.
+func ExampleClient_Forward() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(context.Background())
+
+	dead := amqpjms.Consumer{Destination: amqpjms.Queue.Named("orders.dead")}
+	err = client.Consume(ctx, dead, nil, func(ctx context.Context, letter amqpjms.View) error {
+		return client.Forward(ctx, amqpjms.Queue.Named("orders"), letter)
+	})
+	if err != nil {
+		log.Print(err)
+	}
+}
+
+// A handler is a function of a View, so its unit test needs no broker.
+func ExampleClient_Consume_unitTest() {
+	errQuantity := errors.New("want a positive quantity")
+	handle := func(_ context.Context, order amqpjms.View) error {
+		if n, err := order.Property("quantity").Long(); err != nil || n < 1 {
+			return amqpjms.Permanent(errors.Join(errQuantity, err))
+		}
+		return nil
+	}
+
+	for _, quantity := range []int64{3, 0} {
+		m := &amqp.Message{Value: "apples", ApplicationProperties: map[string]any{"quantity": quantity}}
+		err := handle(context.Background(), amqpjms.Consumer{}.View(m, time.Now()))
+		fmt.Println(quantity, errors.Is(err, errQuantity))
+	}
+	// Output:
+	// 3 false
+	// 0 true
+}
+
+// The broker holds this message for an hour. If it cannot, Send returns an error.
+func ExampleClient_Send_delayed() {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(context.Background())
+
+	reminders := amqpjms.Producer{Destination: amqpjms.Queue.Named("reminders"), DeliveryDelay: time.Hour}
+	stamp, err := client.Send(ctx, reminders, amqpjms.NewText("Your parcel is waiting."))
+	if err != nil {
+		log.Print(err) // matches ErrUnsupported if the broker cannot delay
+		return
+	}
+	fmt.Println("due at", time.UnixMilli(stamp.DeliveryTime))
+}
+
+// A carrier keeps trace context in the properties of a message. It implements OpenTelemetry's
+// propagation.TextMapCarrier.
+type carrier struct{ m *amqpjms.Message }
+
+// JMS allows no hyphen in the name of a property. OpenTelemetry's JMS instrumentation for Java
+// writes this instead.
+const dash = "__dash__"
+
+func (c carrier) Get(key string) string {
+	name := strings.ReplaceAll(key, "-", dash)
+	for _, p := range c.m.Properties {
+		if p.Name == name {
+			text, _ := amqpjms.ValueOf(name, p.Value).Text() // unreadable context starts a new trace
+			return text.Or("")
+		}
+	}
+	return ""
+}
+
+func (c carrier) Set(key, value string) {
+	name := strings.ReplaceAll(key, "-", dash)
+	if amqpjms.CheckPropertyName(name) != nil {
+		return // baggage with such a name must not fail the send
+	}
+	others := slices.DeleteFunc(c.m.Properties, func(p amqpjms.Entry) bool { return p.Name == name })
+	c.m.Properties = append(others, amqpjms.Entry{Name: name, Value: value})
+}
+
+func (c carrier) Keys() (keys []string) {
+	for _, p := range c.m.Properties {
+		keys = append(keys, strings.ReplaceAll(p.Name, dash, "-"))
+	}
+	return keys
+}
+
+// Trace context travels in properties, under the names that Java applications use.
+func Example_traceContext() {
+	// The sender calls otel.GetTextMapPropagator().Inject(ctx, carrier{m}), which calls Set.
+	m := amqpjms.NewText("hello")
+	carrier{m}.Set("traceparent", "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01")
+	carrier{m}.Set("x-b3-sampled", "1")
+	carrier{m}.Set("uberctx-user.id", "7") // left out
+	encoded, err := amqpjms.Editor{}.Append(nil, amqpjms.Stamp{}, m)
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	var raw amqpjms.RawMessage
+	if err := raw.Parse(encoded); err != nil {
+		log.Fatal(err)
+	}
+	v := amqpjms.Consumer{}.ViewRaw(&raw, time.Now())
+
+	// The receiver calls Extract(ctx, c), which calls Keys and Get.
+	_, received, err := v.Parts()
+	if err != nil {
+		log.Fatal(err)
+	}
+	c := carrier{&received}
+	for _, key := range c.Keys() {
+		fmt.Println(key, c.Get(key))
+	}
+	fmt.Println("Java finds it:", v.Property("x__dash__b3__dash__sampled").Exists())
+	// Output:
+	// traceparent 00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01
+	// x-b3-sampled 1
+	// Java finds it: true
+}
+
+// A durable subscriber on a go-amqp connection of its own. It accepts a message only after handling it.
+func ExampleConsumer_Open() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stop()
+	const clientID = "billing" // finds the subscription again, so it must not be random
+	conn, err := amqp.Dial(ctx, "amqp://127.0.0.1", &amqp.ConnOptions{ContainerID: clientID, SASLType: amqp.SASLTypeAnonymous()})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer conn.Close() // keeps the subscription; open.Receiver.Close would delete it
+
+	peer, _ := amqpjms.DetectPeer(conn.Properties())
+	subscriber := amqpjms.Consumer{Peer: peer, Destination: amqpjms.Topic.Named("sales"), ClientID: clientID, Subscription: "invoices", Durable: true}
+	open, err := subscriber.Open(ctx, conn, 1, 1)
+	for err == nil {
+		var m *amqp.Message
+		if m, err = open.Receiver.Receive(ctx, nil); err != nil {
+			break
+		}
+		outcome := amqpjms.Accepted
+		if text, err := subscriber.View(m, time.Now()).Text(); err != nil {
+			log.Print(err)
+			outcome = amqpjms.Rejected // another delivery cannot help
+		} else if _, err := fmt.Println(text.Or("")); err != nil {
+			log.Print(err)
+			outcome = amqpjms.ModifiedFailed // the broker delivers it again
+		}
+		err = outcome.Settle(context.WithoutCancel(ctx), open.Receiver, m) // even after a signal
+	}
+	log.Print(err)
+}
+
+// Send returns nil only if the broker has accepted the message.
+func ExampleSend() {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	conn, err := amqp.Dial(ctx, "amqp://127.0.0.1", &amqp.ConnOptions{SASLType: amqp.SASLTypeAnonymous()})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer conn.Close()
+
+	peer, _ := amqpjms.DetectPeer(conn.Properties())
+	producer := amqpjms.Producer{Peer: peer, Destination: amqpjms.Topic.Named("sales")}
+	link, err := producer.Link()
+	if err != nil {
+		log.Fatal(err)
+	}
+	options, err := link.SenderOptions()
+	if err != nil {
+		log.Fatal(err)
+	}
+	session, err := conn.NewSession(ctx, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	sender, err := session.NewSender(ctx, link.Address, options)
+	if err != nil {
+		log.Fatal(err)
+	}
+	m := new(amqp.Message)
+	if err := (amqpjms.Editor{Peer: peer}).SetText(m, "3 apples"); err != nil {
+		log.Fatal(err)
+	}
+	if _, err := producer.Prepare(m, time.Now()); err != nil {
+		log.Fatal(err)
+	}
+	if err := amqpjms.Send(ctx, sender, m); err != nil {
+		log.Fatal(err)
+	}
+}
+
+// Go consumers share a subscription with a JMS application, which calls
+// createSharedDurableConsumer(topic, "pool") without a client id: each message goes to one of them.
+func ExampleConsumer_Link() {
+	pool := amqpjms.Consumer{Peer: amqpjms.Artemis(), Destination: amqpjms.Topic.Named("orders"), Subscription: "pool", Durable: true, Shared: true}
+	for k := 1; k <= 2; k++ { // k numbers the consumers of one connection, for Open too
+		link, err := pool.Link(k)
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Println(link.Name)
+	}
+
+	// ActiveMQ Classic would silently give each message to all of them.
+	pool.Peer = amqpjms.ActiveMQ()
+	_, err := pool.Link(1)
+	fmt.Println(err)
+
+	// Output:
+	// pool|global
+	// pool|global2
+	// amqpjms: shared subscription "pool" topic orders: the peer is not known to share (Peer.Shares)
+}
+
+// A Go service handles orders, 16 at once but those of a group one after the other, until it is interrupted. When the
+// connection is lost it makes another.
+func ExampleWorkers() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stop()
+	orders := amqpjms.Destination{Kind: amqpjms.Queue, Name: "orders"}
+	workers := amqpjms.Workers{
+		Consumer: amqpjms.Consumer{Peer: amqpjms.RabbitMQ(), Destination: orders},
+		Handlers: 16, Held: 500, Retries: 5, Grace: 10 * time.Second,
+	}
+	handle := func(ctx context.Context, order amqpjms.View) (amqpjms.Outcome, error) {
+		text, err := order.Text()
+		fmt.Println(text.Or(""))
+		return amqpjms.Accepted, err
+	}
+	for ; ctx.Err() == nil; time.Sleep(time.Second) {
+		conn, err := amqp.Dial(ctx, "amqp://localhost", &amqp.ConnOptions{SASLType: amqp.SASLTypeAnonymous()})
+		if err == nil {
+			var link *amqpjms.OpenConsumer
+			if link, err = workers.Consumer.Open(ctx, conn, 1, -1); err == nil {
+				err = workers.Run(ctx, link.Receiver, handle)
+				leaving, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+				err = errors.Join(err, link.Leave(leaving))
+				cancel()
+			}
+			conn.Close()
+		}
+		log.Print(err)
+	}
+}
