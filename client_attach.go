@@ -95,10 +95,10 @@ func (c *Client) claim(from Consumer, exclusive bool) (n int, release func(), er
 	}, nil
 }
 
-// attachUntilDone attaches a consumer and calls use, again and again, until use returns nil or a
-// Permanent error, the peer refuses the link for good, or ctx ends. Until leaving ends, it waits for
+// attachUntilDone attaches a consumer and calls use, again and again, until use reports that it
+// is done, the peer refuses the link for good, or ctx ends. Until leaving ends, it waits for
 // the peer to confirm the end of each link.
-func (c *Client) attachUntilDone(ctx, leaving context.Context, from Consumer, o *ConsumeOptions, use func(*connection, Consumer, *OpenConsumer) error) error {
+func (c *Client) attachUntilDone(ctx, leaving context.Context, from Consumer, o *ConsumeOptions, use func(*connection, Consumer, *OpenConsumer) (done bool, err error)) error {
 	n, release, err := c.claim(from, false)
 	if err != nil {
 		return err
@@ -118,14 +118,14 @@ func (c *Client) attachUntilDone(ctx, leaving context.Context, from Consumer, o 
 		open, leave, err := k.receive(ctx, from, l, options)
 		if err == nil {
 			since := time.Now()
-			err, existed = use(k, from, open), true
+			var done bool
+			done, err = use(k, from, open)
 			leave(leaving)
-			pause.lasted(time.Since(since))
-			if permanent, ok := err.(*permanentError); ok {
-				return permanent.error
-			} else if err == nil {
-				return nil
+			if done {
+				return err
 			}
+			existed = true
+			pause.lasted(time.Since(since))
 		} else if ctx.Err() == nil && !k.lost() && isRefusal(err, existed) {
 			return fmt.Errorf("amqpjms: consume from %v: %w", from.Destination, err)
 		}

@@ -23,6 +23,12 @@ const errAttachUnanswered = reason("the peer did not answer the attach")
 
 // A connection is one connection of a Client, with the links that end with it. Each link has a session
 // of its own, so that one which is blocked or refused harms no other.
+//
+// The Client's maintain goroutine closes a connection that is lost, and dials the next. Nothing moves
+// over: a call that finds its connection lost asks Client.connection for the new one. Each link has a
+// goroutine that begins its session, attaches, and ends both when the link is no longer wanted. So a
+// caller can stop waiting at any time, without cancelling anything inside go-amqp. mu and Client.mu
+// are never held together, nor while waiting for the network or calling the user's code.
 type connection struct {
 	client    *Client
 	endpoint  int
@@ -90,6 +96,11 @@ func (k *connection) close() {
 func (k *connection) spawn(wg *sync.WaitGroup, f func()) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	k.spawnLocked(wg, f)
+}
+
+// spawnLocked is spawn for a caller that holds k.mu.
+func (k *connection) spawnLocked(wg *sync.WaitGroup, f func()) {
 	if k.closed {
 		go f()
 	} else {

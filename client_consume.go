@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/Azure/go-amqp"
@@ -83,7 +84,7 @@ func (c *Client) Consume(ctx context.Context, from Consumer, o *ConsumeOptions, 
 	defer cancel()
 	defer context.AfterFunc(c.consuming, cancel)()
 
-	err := c.attachUntilDone(ctx, c.life, from, &options, func(k *connection, from Consumer, open *OpenConsumer) error {
+	err := c.attachUntilDone(ctx, c.life, from, &options, func(k *connection, from Consumer, open *OpenConsumer) (bool, error) {
 		if options.Attached != nil {
 			options.Attached()
 		}
@@ -166,13 +167,13 @@ type consumption struct {
 	options   *ConsumeOptions
 	workers   *Workers
 	stop      context.CancelCauseFunc
-	canceled  <-chan struct{} // by the caller of Consume; derived contexts end a moment later
-	barrier   error           // of a message that stays at the broker, and that no later one may overtake
-	lastStall time.Time
+	canceled  <-chan struct{}           // by the caller of Consume; derived contexts end a moment later
+	barrier   error                     // of a message that stays at the broker, and that no later one may overtake
+	lastStall atomic.Pointer[time.Time] // when it was logged
 }
 
-// run handles messages until ctx or the link ends. Its error is Permanent if Consume must return it.
-func (s *consumption) run(ctx context.Context, link workSource, handle func(context.Context, View) error) error {
+// run handles messages until ctx or the link ends. It reports whether Consume is done, or may attach again.
+func (s *consumption) run(ctx context.Context, link workSource, handle func(context.Context, View) error) (done bool, _ error) {
 	ctx, s.stop = context.WithCancelCause(ctx)
 	defer s.stop(nil)
 	s.workers.Logger = s.conn.client.log
@@ -183,13 +184,11 @@ func (s *consumption) run(ctx context.Context, link workSource, handle func(cont
 		s.workers.Logger.WarnContext(ctx, "amqpjms: waiting for handlers before attaching again", "error", err)
 		await(ctx, &r.handlers)
 	}
-	switch cause := context.Cause(ctx); {
-	case errors.Is(cause, errTooLarge):
-		return Permanent(cause)
-	case cause != nil && errors.Is(err, ErrGraceOverrun):
-		return Permanent(err)
+	cause := context.Cause(ctx)
+	if errors.Is(cause, errTooLarge) {
+		return true, cause
 	}
-	return err
+	return cause != nil && errors.Is(err, ErrGraceOverrun), err
 }
 
 func (s *consumption) view(envelope *amqp.Message) (View, error) {
@@ -200,37 +199,37 @@ func (s *consumption) view(envelope *amqp.Message) (View, error) {
 	return v, cmp.Or(s.barrier, err)
 }
 
-func (s *consumption) failed(ctx context.Context, d *delivery, err error) Outcome {
+func (s *consumption) failed(ctx context.Context, d *delivery, err error) decision {
 	log, attempt := s.workers.log(d), d.retries+1
 	curable := d.err == nil && !errors.As(err, new(*permanentError))
 	switch {
 	case errors.Is(d.err, errAborted):
-		return Accepted
+		return settleAs(Accepted)
 	case errors.Is(d.err, errDropped):
-		return 0 // the run is about to end with its link
+		return tryAgain() // the run is about to end with its link
 	case errors.Is(d.err, errTooLarge) && d.retries == 0: // not the error of a handler's Request
 		if s.stop(err); s.workers.Consumer.PreSettled {
-			return Released
+			return settleAs(Released)
 		}
-		return 0 // it is released with the rest, in order
+		return tryAgain() // it is released with the rest, in order
 	case curable && s.ending() && !s.workers.flushes(): // the end may be why it failed
 		log.WarnContext(ctx, "amqpjms: handler failed while its link was ending, the message returns to the broker", "error", err)
-		return 0
+		return tryAgain()
 	case curable && (s.options.Attempts == 0 || attempt < s.options.Attempts):
 		log.WarnContext(ctx, "amqpjms: handler failed, will retry", "attempt", attempt, "error", err)
-		return 0
+		return tryAgain()
 	case s.options.DeadLetter.IsZero():
 		log.ErrorContext(ctx, "amqpjms: message given up and rejected", "error", err)
-		return Rejected
+		return settleAs(Rejected)
 	}
 	d.err = err // a retry repeats only the copy
 	log = log.With("to", s.options.DeadLetter.String())
 	if err := s.deadLetter(ctx, d); err != nil {
 		log.ErrorContext(ctx, "amqpjms: cannot move a message to the dead-letter queue, will retry", "reason", summary(d.err), "error", err)
-		return 0
+		return tryAgain()
 	}
 	log.ErrorContext(ctx, "amqpjms: message given up and moved to the dead-letter queue", "error", err)
-	return Accepted
+	return settleAs(Accepted)
 }
 
 // ending reports whether Consume is stopping, or has lost its connection.
@@ -248,10 +247,10 @@ func (s *consumption) deadLetter(ctx context.Context, d *delivery) error {
 }
 
 func (s *consumption) stalled() {
-	if time.Since(s.lastStall) < time.Minute {
+	last, now := s.lastStall.Load(), time.Now()
+	if last != nil && now.Sub(*last) < time.Minute || !s.lastStall.CompareAndSwap(last, &now) {
 		return
 	}
-	s.lastStall = time.Now()
 	s.workers.Logger.Warn("amqpjms: consumer stalled, as all held messages wait for a retry or their group: raise ConsumeOptions.Held, or set ConsumeOptions.Attempts",
 		"source", s.workers.Consumer.Destination.String(), "held", s.workers.Held)
 }

@@ -80,26 +80,26 @@ func (c *Client) requestBySelector(ctx context.Context, p Producer, m *Message, 
 	from := Consumer{Destination: m.ReplyTo, Selector: strings.Join(selectors, " OR ")}
 	var reply View
 	var sent bool
-	err := c.attachUntilDone(ctx, ctx, from, &ConsumeOptions{}, func(k *connection, from Consumer, o *OpenConsumer) error {
+	err := c.attachUntilDone(ctx, ctx, from, &ConsumeOptions{}, func(k *connection, from Consumer, o *OpenConsumer) (done bool, _ error) {
 		if !sent {
 			_, err := c.sendMessage(ctx, p, m)
 			if sent = !errors.Is(err, ErrNotSent); !sent {
-				return Permanent(err)
+				return true, err
 			}
 		}
 		for {
 			if err := o.Receiver.IssueCredit(1); err != nil {
-				return err
+				return false, err
 			}
 			envelope, err := o.Receiver.Receive(ctx, nil)
 			if err != nil {
-				return err
+				return false, err
 			}
 			if reply, err = k.view(from, envelope); err == nil {
 				_ = Accepted.settle(k.ctx, o.Receiver, envelope) // the caller has the reply in any case
 			}
 			if !errors.Is(err, errAborted) && !errors.Is(err, errDropped) {
-				return Permanent(err)
+				return true, err
 			}
 		}
 	})
@@ -177,9 +177,6 @@ func (k *connection) openReplies() (*replyQueue, error) {
 	from.Destination = o.Destination
 	q := &replyQueue{destination: o.Destination, lost: make(chan struct{})}
 	k.spawn(&k.tasks, func() {
-		defer leave(k.ctx)
-		defer close(q.lost)
-		defer k.replies.reset()
 		for q.err == nil {
 			var envelope *amqp.Message
 			if envelope, q.err = o.Receiver.Receive(context.Background(), nil); q.err == nil {
@@ -189,6 +186,9 @@ func (k *connection) openReplies() (*replyQueue, error) {
 				q.err = Accepted.settle(context.Background(), o.Receiver, envelope)
 			}
 		}
+		k.replies.reset()
+		close(q.lost)
+		leave(k.ctx)
 	})
 	return q, nil
 }

@@ -77,14 +77,14 @@ func endsLink(err error) bool {
 // holdSender returns the sender for a destination, which stays open until releaseSender.
 func (k *connection) holdSender(to Destination) *sender {
 	k.mu.Lock()
+	defer k.mu.Unlock()
 	s := k.senders[to]
 	if s == nil {
 		ctx, cancel := context.WithCancel(k.ctx)
 		s = &sender{to: to, gate: newSendGate(), close: cancel, ready: make(chan struct{})}
 		k.senders[to] = s
-		defer k.spawn(&k.flushing, func() { k.serveSender(ctx, s) })
+		k.spawnLocked(&k.flushing, func() { k.serveSender(ctx, s) })
 	}
-	defer k.mu.Unlock()
 	k.uses++
 	s.users, s.used = s.users+1, k.uses
 	k.trim()

@@ -92,7 +92,21 @@ func (w *Workers) Run(ctx context.Context, r *amqp.Receiver, handle func(context
 }
 
 func (w *Workers) run(ctx context.Context, link workSource, handle func(context.Context, View) (Outcome, error)) error {
-	return (&workRun{Workers: w, policy: w, link: link, handle: handle}).run(ctx)
+	if err := w.check("Workers"); err != nil {
+		return err
+	}
+	if handle == nil {
+		return invalid("workers: handler", "nil", "want a function")
+	}
+	r := &workRun{Workers: w, policy: w, link: link}
+	r.handle = func(ctx context.Context, v View) (Outcome, error) {
+		o, err := handle(ctx, v)
+		if err == nil && o > ModifiedUndeliverableHere {
+			err = invalid("outcome", strconv.Itoa(int(o)), "want 1 to 5")
+		}
+		return cmp.Or(o, Accepted), err
+	}
+	return r.run(ctx)
 }
 
 // check returns an error for a setting, which the user has made in a struct of the named type.
@@ -141,10 +155,11 @@ func (w *Workers) view(m *amqp.Message) (View, error) { return w.Consumer.View(m
 
 func (w *Workers) stalled() { w.stalls.Add(1) }
 
-func (w *Workers) failed(ctx context.Context, d *delivery, err error) (o Outcome) {
+func (w *Workers) failed(ctx context.Context, d *delivery, err error) decision {
 	if d.err == nil && d.retries < w.Retries {
-		return 0
+		return tryAgain()
 	}
+	var o Outcome
 	var panicked error
 	if w.Failed != nil {
 		func() {
@@ -161,7 +176,7 @@ func (w *Workers) failed(ctx context.Context, d *delivery, err error) (o Outcome
 	if w.Failed == nil || panicked != nil {
 		w.log(d).ErrorContext(ctx, "amqpjms: message failed", "outcome", o.String(), "error", errors.Join(err, panicked))
 	}
-	return o
+	return settleAs(o)
 }
 
 // log returns the logger for a message. It cuts the id, whose length the sender chooses.

@@ -40,7 +40,7 @@ func (r *workRun) expect(j *work, keepPlace bool) {
 	r.absent[sum] = append(r.absent[sum], a)
 	a.timer = time.AfterFunc(returnLimit, func() {
 		r.mu.Lock()
-		defer r.mu.Unlock()
+		defer r.unlock()
 		if r.forget(sum, a) && a.place != nil {
 			r.queue.remove(a.place)
 			r.start()

@@ -1,13 +1,11 @@
 package amqpjms
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"hash/maphash"
 	"runtime"
-	"strconv"
 	"sync"
 	"time"
 
@@ -27,19 +25,52 @@ type workPolicy interface {
 	// view reads a received message. After an error the message is not handled, but fails.
 	view(*amqp.Message) (View, error)
 
-	// failed returns the outcome of a message that failed, or 0 to try again.
-	failed(context.Context, *delivery, error) Outcome
+	// failed decides what becomes of a message that failed.
+	failed(context.Context, *delivery, error) decision
 
 	// stalled is called when a handler is free but no further message can be held.
 	stalled()
 }
 
-// drainLimit is how long Run waits for the answer to a drain. ActiveMQ and Artemis drain but do not
-// answer.
-const drainLimit = 100 * time.Millisecond
+// A decision says whether a message is to be settled, and how.
+type decision struct {
+	final   bool
+	outcome Outcome // if final
+}
 
-// A workRun is one call of Run. One goroutine receives. Each message that can be handled on arrival
-// starts a goroutine, which handles further messages until there is none.
+func settleAs(o Outcome) decision { return decision{final: true, outcome: o} }
+
+// tryAgain keeps a message for another try. If the run ends first, the message is released.
+func tryAgain() decision { return decision{} }
+
+// A workRun handles the messages of one link, for [Workers.Run] or one attach of [Client.Consume].
+//
+// # A message
+//
+// take puts a received message in the queue, which hands it out when its group and a handler are
+// free. After the handler comes a decision. Either the message pauses, with its group, and is tried
+// again, or conclude settles it. From take until it is settled, the message is held.
+//
+// # The run
+//
+//  1. Running: each change ends with a call of next, which issues credit (workers_credit.go) and
+//     picks the next message.
+//  2. Stopping (workers_stop.go) begins when the caller's context ends or the link is lost. The credit
+//     is taken back, no more handlers start, and those that run have Grace to finish. Pre-settled
+//     messages are the exception: the broker no longer has them, so they are all handled first.
+//  3. Ended: the messages that are still held are released in order, unless the link is lost.
+//
+// # Goroutines
+//
+// The caller's goroutine waits, and then stops the run. One goroutine receives. A message that can be
+// handled starts a goroutine, which goes on with further messages until there is none. Timers end
+// pauses and the wait for a returned message (workers_return.go).
+//
+// # The lock
+//
+// mu guards the queue and the counts. It is never held while waiting for the network, or during a
+// call of the policy or the user's code, which includes the logger. Release it with unlock. A message
+// that next has returned belongs to its goroutine until that pauses or settles it.
 type workRun struct {
 	*Workers
 	policy  workPolicy
@@ -47,12 +78,13 @@ type workRun struct {
 	handle  func(context.Context, View) (Outcome, error)
 	givesUp bool // a group continues after any outcome, even if the message comes back
 
-	starting context.Context // handlers start until it ends
-	working  context.Context // of handlers
-	stop     func()          // ends working
-	seed     maphash.Seed    // of fingerprints
-	handlers sync.WaitGroup
-	emptied  chan struct{} // signals that held has become 0 while draining
+	stopping       <-chan struct{} // the caller's context
+	working        context.Context // of handlers; it ends with the link, or after Grace
+	cancelHandlers func()
+	stopReceiving  func()       // ends the receiving goroutine, and takes what has arrived
+	seed           maphash.Seed // of fingerprints
+	handlers       sync.WaitGroup
+	emptied        chan struct{} // signals that held has become 0 while draining
 
 	mu       sync.Mutex // guards the fields below
 	queue    *workQueue
@@ -61,19 +93,15 @@ type workRun struct {
 	held     int                   // received and not settled
 	credit   int                   // unused credit of the link
 	draining bool                  // issue no more credit
-	full     bool                  // the stall is reported already
+	full     bool                  // a handler is free, but no more can be held
+	wasFull  bool                  // at the last unlock
 	ended    chan struct{}         // closed when end is set
-	end      error                 // why Run ends
+	end      error                 // why the run ends
 	lost     bool                  // the link
 }
 
+// run handles messages until ctx or the link ends, and returns the reason.
 func (r *workRun) run(ctx context.Context) error {
-	if err := r.check("Workers"); err != nil {
-		return err
-	}
-	if r.handle == nil {
-		return &ValueError{What: "workers: handler", Value: "nil", Err: errors.New("want a function")}
-	}
 	if !r.active.CompareAndSwap(0, 1) {
 		return errors.New("amqpjms: workers: another Run, or a handler that outlived it, has not ended")
 	}
@@ -81,133 +109,50 @@ func (r *workRun) run(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := r.link.IssueCredit(uint32(r.Held)); err != nil {
+	r.queue, r.seed = newWorkQueue(r.Handlers), maphash.MakeSeed()
+	r.paused, r.absent = map[*work]*time.Timer{}, map[uint64][]*absence{}
+	r.stopping, r.ended, r.emptied = ctx.Done(), make(chan struct{}), make(chan struct{}, 1)
+	if err := r.issueCredit(); err != nil {
 		return fmt.Errorf("amqpjms: workers: open the receiver with a Credit of -1, for one Run: %w", err)
 	}
-	settling := context.WithoutCancel(ctx)
-	r.working, r.stop = context.WithCancel(settling)
-	defer r.stop()
-	r.starting = ctx
-	if r.flushes() {
-		r.starting = settling
-	}
-	r.queue, r.credit, r.seed = newWorkQueue(r.Handlers), r.Held, maphash.MakeSeed()
-	r.paused, r.absent = map[*work]*time.Timer{}, map[uint64][]*absence{}
-	r.ended, r.emptied = make(chan struct{}), make(chan struct{}, 1)
-
-	receiving, cancel := context.WithCancel(settling)
-	defer cancel()
-	var receiver sync.WaitGroup
-	receiver.Go(func() { r.receive(receiving) })
+	lasting := context.WithoutCancel(ctx)
+	r.working, r.cancelHandlers = context.WithCancel(lasting)
+	defer r.cancelHandlers()
+	r.startReceiving(lasting)
 	select {
-	case <-ctx.Done():
+	case <-r.stopping:
 	case <-r.ended:
 	}
-	r.shutDown(settling, ctx.Err(), func() {
+	if r.flushes() {
+		r.flush(lasting, ctx.Err())
+	} else {
+		r.stop(lasting, ctx.Err())
+	}
+	return r.releaseRest(lasting)
+}
+
+// unlock releases r.mu, and then tells the policy if the run has just stalled.
+func (r *workRun) unlock() {
+	stalled := r.full && !r.wasFull
+	r.wasFull = r.full
+	r.mu.Unlock()
+	if stalled {
+		r.policy.stalled()
+	}
+}
+
+// startReceiving starts the receiving goroutine.
+func (r *workRun) startReceiving(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	var receiver sync.WaitGroup
+	r.stopReceiving = func() {
 		cancel()
 		receiver.Wait()
 		for m := r.link.Prefetched(); m != nil; m = r.link.Prefetched() {
 			r.take(m)
 		}
-	})
-	return r.releaseRest(settling)
-}
-
-// withGrace returns a context that ends after Grace.
-func (r *workRun) withGrace(ctx context.Context) (context.Context, func()) {
-	if r.Grace == 0 {
-		return ctx, func() {}
 	}
-	return context.WithTimeout(ctx, r.Grace)
-}
-
-// shutDown ends the run for a reason, unless it has ended, and waits for the handlers within Grace.
-func (r *workRun) shutDown(ctx context.Context, why error, stopReceiving func()) {
-	grace, cancel := r.withGrace(ctx)
-	defer cancel()
-	r.mu.Lock()
-	r.draining = true
-	if !r.flushes() {
-		r.finish(why, false)
-	}
-	r.mu.Unlock()
-	// Without credit, released messages do not return on this link. If they did and were released
-	// again, a quorum queue of RabbitMQ would put them after the others.
-	draining, stopDraining := context.WithTimeout(ctx, drainLimit)
-	_ = r.link.DrainCredit(draining, nil) // if the link is lost, settling fails too
-	stopDraining()
-	if r.flushes() {
-		stopReceiving = sync.OnceFunc(stopReceiving) // take nothing that can no longer be handled
-		r.awaitEmpty(grace)
-		stopReceiving()
-		r.awaitEmpty(grace)
-		r.mu.Lock()
-		r.finish(why, false)
-		r.mu.Unlock()
-	}
-	await(grace, &r.handlers)
-	stopReceiving()
-}
-
-// await waits for wg or the end of ctx.
-func await(ctx context.Context, wg *sync.WaitGroup) {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		wg.Wait()
-	}()
-	select {
-	case <-done:
-	case <-ctx.Done():
-	}
-}
-
-// awaitEmpty waits until no message is held, or ctx or the run ends.
-func (r *workRun) awaitEmpty(ctx context.Context) {
-	for {
-		r.mu.Lock()
-		held := r.held
-		r.mu.Unlock()
-		if held == 0 {
-			return
-		}
-		select {
-		case <-r.emptied:
-		case <-r.ended:
-			return
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// releaseRest returns the messages that are not handled to the broker. It returns why Run ends.
-func (r *workRun) releaseRest(ctx context.Context) error {
-	r.mu.Lock()
-	overrun := func(what string, n int) {
-		r.end = errors.Join(r.end, ErrGraceOverrun.mark(fmt.Errorf("amqpjms: workers: %s after the grace of %v: %d", what, r.Grace, n)))
-	}
-	if n := r.active.Load() - 1; n > 0 {
-		r.stop()
-		overrun("handlers still running", int(n))
-	}
-	if r.flushes() && !r.lost && r.held > 0 {
-		overrun("pre-settled messages not handled", r.held)
-	}
-	r.forgetAll()
-	end, lost, rest := r.end, r.lost, r.queue.rest()
-	r.mu.Unlock()
-	if lost {
-		return end
-	}
-	ctx, cancel := r.withGrace(ctx)
-	defer cancel()
-	for _, j := range rest {
-		if err := r.settle(ctx, &j.delivery); err != nil {
-			return errors.Join(end, err)
-		}
-	}
-	return end
+	receiver.Go(func() { r.receive(ctx) })
 }
 
 // receive takes messages until ctx or the link ends.
@@ -221,8 +166,8 @@ func (r *workRun) receive(ctx context.Context) {
 		if err != nil {
 			if ctx.Err() == nil {
 				r.mu.Lock()
-				r.finish(err, true)
-				r.mu.Unlock()
+				r.lose(err)
+				r.unlock()
 			}
 			return
 		}
@@ -238,7 +183,7 @@ func (r *workRun) take(m *amqp.Message) {
 		j.key, j.err = r.key(j.view)
 	}
 	r.mu.Lock()
-	defer r.mu.Unlock()
+	defer r.unlock()
 	r.credit--
 	r.held++
 	r.enqueue(j)
@@ -253,26 +198,18 @@ func (r *workRun) start() {
 	}
 }
 
-// next returns a message to handle now, or nil if there is none or Run ends. It must be called after
-// each change to the queue, with r.mu held.
+// next returns a message to handle now, or nil if there is none or the run ends. It must be called
+// after each change to the queue, with r.mu held.
 func (r *workRun) next() *work {
-	if r.end != nil || r.starting.Err() != nil {
+	if r.end != nil || isDone(r.stopping) && !r.flushes() {
 		return nil
 	}
-	// Issue credit only when that at least doubles it, so that few frames keep messages coming.
-	if room := r.Held - r.held - r.credit; room > 0 && room >= r.credit && !r.draining {
-		if err := r.link.IssueCredit(uint32(room)); err != nil {
-			r.finish(err, true)
-			return nil
-		}
-		r.credit += room
+	if err := r.issueCredit(); err != nil {
+		r.lose(err)
+		return nil
 	}
 	j := r.queue.next()
-	full := r.held >= r.Held && r.queue.free > 0
-	if full && !r.full {
-		r.policy.stalled()
-	}
-	r.full = full
+	r.full = r.held >= r.Held && r.queue.free > 0
 	return j
 }
 
@@ -281,49 +218,48 @@ func (r *workRun) work(j *work) {
 	defer func() {
 		if j != nil { // the handler called runtime.Goexit
 			r.active.Add(1)
-			r.handlers.Go(func() { r.work(r.handled(j, 0, errors.New("amqpjms: workers: handler did not return"))) })
+			r.handlers.Go(func() { r.work(r.handled(j, decision{}, errors.New("amqpjms: workers: handler did not return"))) })
 		}
 		r.active.Add(-1)
 	}()
 	for j != nil {
-		o, err := r.call(j)
-		j = r.handled(j, o, err)
+		d, err := r.call(j)
+		j = r.handled(j, d, err)
 	}
 }
 
-func (r *workRun) call(j *work) (o Outcome, err error) {
+// call returns the decision for a message, or else why it failed.
+func (r *workRun) call(j *work) (_ decision, err error) {
 	switch {
-	case j.outcome != 0: // it was only paced
-		return j.outcome, nil
+	case j.decision.final: // it was only paced
+		return j.decision, nil
 	case j.err != nil:
-		return 0, j.err
+		return decision{}, j.err
 	case r.skips(j.view):
 		j.expired = true
-		return r.Consumer.Peer.expiredOutcome(), nil
+		return settleAs(r.Consumer.Peer.expiredOutcome()), nil
 	}
 	defer recoverTo(&err)
-	if o, err = r.handle(r.working, j.view); err == nil && o > ModifiedUndeliverableHere {
-		err = &ValueError{What: "outcome", Value: strconv.Itoa(int(o)), Err: errors.New("want 1 to 5")}
-	}
-	return cmp.Or(o, Accepted), err
+	o, err := r.handle(r.working, j.view)
+	return settleAs(o), err
 }
 
 // handled settles or retries a message that was handled. It returns the next message for the
 // goroutine, or nil if there is none.
-func (r *workRun) handled(j *work, o Outcome, err error) *work {
+func (r *workRun) handled(j *work, d decision, err error) *work {
 	if r.working.Err() != nil {
-		return nil // the link is lost, or Run has returned
+		return nil // the link is lost, or the run has returned
 	}
 	if err != nil {
-		if o = r.policy.failed(r.working, &j.delivery, err); o == 0 {
+		if d = r.policy.failed(r.working, &j.delivery, err); !d.final {
 			j.retries++
 			return r.pause(j, r.backoff(j.retries))
 		}
 		j.err = err
 	}
-	paced := j.outcome != 0
-	j.outcome = o
-	if !paced && j.returns > 0 && r.returns(o) {
+	paced := j.decision.final
+	j.decision = d
+	if !paced && j.returns > 0 && r.returns(d.outcome) {
 		return r.pause(j, j.pace())
 	}
 	return r.conclude(j)
@@ -331,7 +267,7 @@ func (r *workRun) handled(j *work, o Outcome, err error) *work {
 
 // holdsGroup reports whether the later messages of j's group must not overtake it.
 func (r *workRun) holdsGroup(j *work) bool {
-	return !j.key.IsZero() && (j.outcome == 0 || r.returns(j.outcome) && !r.givesUp && !j.expired)
+	return !j.key.IsZero() && (!j.decision.final || r.returns(j.decision.outcome) && !r.givesUp && !j.expired)
 }
 
 // conclude settles a message whose outcome is decided, and returns the next one as handled does.
@@ -339,7 +275,7 @@ func (r *workRun) conclude(j *work) *work {
 	d := j.delivery // j may take the next delivery as soon as it is expected
 	var behind []*work
 	var keepPlace bool
-	if r.returns(d.outcome) {
+	if r.returns(d.decision.outcome) {
 		r.mu.Lock()
 		if r.holdsGroup(j) {
 			if keepPlace = r.Consumer.Peer.countsReleases() && r.end == nil; !keepPlace {
@@ -349,16 +285,14 @@ func (r *workRun) conclude(j *work) *work {
 		if r.end == nil {
 			r.expect(j, keepPlace)
 		}
-		r.mu.Unlock()
+		r.unlock()
 	}
 	err := r.settle(r.working, &d)
-	for _, later := range behind {
-		if err == nil {
-			err = r.settle(r.working, &later.delivery)
-		}
+	if err == nil {
+		err = r.release(r.working, behind)
 	}
 	r.mu.Lock()
-	defer r.mu.Unlock()
+	defer r.unlock()
 	if keepPlace {
 		r.queue.pause()
 	} else {
@@ -368,23 +302,36 @@ func (r *workRun) conclude(j *work) *work {
 		r.emptied <- struct{}{}
 	}
 	if err != nil {
-		r.finish(err, true)
+		r.lose(err)
 	}
 	return r.next()
 }
 
-// settle settles a delivery with its outcome, or releases it if it has none.
+// settle tells the broker the final decision for a delivery.
 func (r *workRun) settle(ctx context.Context, d *delivery) error {
-	if d.outcome == Rejected && d.err != nil {
+	if d.decision.outcome == Rejected && d.err != nil {
 		return r.link.RejectMessage(goamqp.HideDeadline(ctx), d.message, r.Consumer.Peer.rejection(d.err))
 	}
-	return cmp.Or(d.outcome, Released).settle(ctx, r.link, d.message)
+	return d.decision.outcome.settle(ctx, r.link, d.message)
+}
+
+// release returns messages to the broker, in order. One that was only paced keeps its outcome.
+func (r *workRun) release(ctx context.Context, works []*work) error {
+	for _, j := range works {
+		if !j.decision.final {
+			j.decision = settleAs(Released)
+		}
+		if err := r.settle(ctx, &j.delivery); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // pause puts a message aside for a time, and returns the next one as handled does.
 func (r *workRun) pause(j *work, wait time.Duration) *work {
 	r.mu.Lock()
-	defer r.mu.Unlock()
+	defer r.unlock()
 	r.queue.pause()
 	if !j.key.IsZero() && !r.holdsGroup(j) {
 		r.queue.ungroup(j)
@@ -395,7 +342,7 @@ func (r *workRun) pause(j *work, wait time.Duration) *work {
 	}
 	r.paused[j] = time.AfterFunc(wait, func() {
 		r.mu.Lock()
-		defer r.mu.Unlock()
+		defer r.unlock()
 		if r.end == nil {
 			delete(r.paused, j)
 			r.queue.resume(j)
@@ -403,24 +350,4 @@ func (r *workRun) pause(j *work, wait time.Duration) *work {
 		}
 	})
 	return r.next()
-}
-
-// finish ends the run; the first reason counts. When the link is lost, handlers see their context
-// end. r.mu is held.
-func (r *workRun) finish(err error, lost bool) {
-	switch {
-	case r.end == nil:
-		r.end = err
-		close(r.ended)
-		for j, timer := range r.paused {
-			timer.Stop()
-			r.queue.resume(j)
-		}
-	case lost && !r.lost:
-		r.end = errors.Join(r.end, err)
-	}
-	if lost {
-		r.lost = true
-		r.stop()
-	}
 }

@@ -1,0 +1,124 @@
+package amqpjms
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+)
+
+// stop ends the run for a reason, and waits for the running handlers within Grace.
+func (r *workRun) stop(ctx context.Context, why error) {
+	grace, cancel := r.withGrace(ctx)
+	defer cancel()
+	r.mu.Lock()
+	r.finish(why)
+	r.unlock()
+	r.withdrawCredit(ctx)
+	await(grace, &r.handlers)
+	r.stopReceiving()
+}
+
+// flush is like stop, but first handles the held messages, which are pre-settled.
+func (r *workRun) flush(ctx context.Context, why error) {
+	grace, cancel := r.withGrace(ctx)
+	defer cancel()
+	r.withdrawCredit(ctx)
+	r.awaitEmpty(grace)
+	r.stopReceiving()
+	r.awaitEmpty(grace) // for those that arrived last
+	r.mu.Lock()
+	r.finish(why)
+	r.unlock()
+	await(grace, &r.handlers)
+}
+
+// finish lets no more handlers start. The first reason counts. r.mu is held.
+func (r *workRun) finish(why error) {
+	if r.end != nil {
+		return
+	}
+	r.end = why
+	close(r.ended)
+	for j, timer := range r.paused {
+		timer.Stop()
+		r.queue.resume(j)
+	}
+}
+
+// lose finishes a run whose link is lost, and ends the context of its handlers. r.mu is held.
+func (r *workRun) lose(err error) {
+	if r.end != nil && !r.lost {
+		r.end = errors.Join(r.end, err)
+	}
+	r.finish(err)
+	r.lost = true
+	r.cancelHandlers()
+}
+
+// releaseRest returns the messages that are not handled to the broker. It returns why Run ends.
+func (r *workRun) releaseRest(ctx context.Context) error {
+	r.mu.Lock()
+	overrun := func(what string, n int) {
+		r.end = errors.Join(r.end, ErrGraceOverrun.mark(fmt.Errorf("amqpjms: workers: %s after the grace of %v: %d", what, r.Grace, n)))
+	}
+	if n := r.active.Load() - 1; n > 0 {
+		r.cancelHandlers()
+		overrun("handlers still running", int(n))
+	}
+	if r.flushes() && !r.lost && r.held > 0 {
+		overrun("pre-settled messages not handled", r.held)
+	}
+	r.forgetAll()
+	end, lost, rest := r.end, r.lost, r.queue.rest()
+	r.unlock()
+	if lost {
+		return end
+	}
+	ctx, cancel := r.withGrace(ctx)
+	defer cancel()
+	if err := r.release(ctx, rest); err != nil {
+		return errors.Join(end, err)
+	}
+	return end
+}
+
+// withGrace returns a context that ends after Grace.
+func (r *workRun) withGrace(ctx context.Context) (context.Context, func()) {
+	if r.Grace == 0 {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, r.Grace)
+}
+
+// awaitEmpty waits until no message is held, or ctx or the run ends.
+func (r *workRun) awaitEmpty(ctx context.Context) {
+	for {
+		r.mu.Lock()
+		held := r.held
+		r.unlock()
+		if held == 0 {
+			return
+		}
+		select {
+		case <-r.emptied:
+		case <-r.ended:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// await waits for wg or the end of ctx.
+func await(ctx context.Context, wg *sync.WaitGroup) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		wg.Wait()
+	}()
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+}
