@@ -1,4 +1,4 @@
-package amqpjms
+package clienttest
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/stretchr/testify/require"
 )
@@ -73,8 +74,8 @@ func TestClientAttachesAgainAfterOldHandlers(t *testing.T) {
 	}, func(t *testing.T, g *rig, fault func(*amqptest.Broker)) {
 		g.dial()
 		g.publish("q", "a/1", "a/2")
-		o := &ConsumeOptions{Handlers: 2, Attached: func() { fmt.Fprint(&g.handled, "attached") }}
-		ended := g.consume(fromQueue("q"), o, func(context.Context, View) error {
+		o := &amqpjms.ConsumeOptions{Handlers: 2, Attached: func() { fmt.Fprint(&g.handled, "attached") }}
+		ended := g.consume(fromQueue("q"), o, func(context.Context, amqpjms.View) error {
 			time.Sleep(time.Minute) // longer than the grace
 			return nil
 		})
@@ -119,17 +120,17 @@ func TestClientChecksConsumer(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.options.ClientID = ""
 		g.dial()
-		for want, from := range map[string]Consumer{
+		for want, from := range map[string]amqpjms.Consumer{
 			"no client id (ClientOptions.ClientID)": newsSubscriber(),
-			"not that of the connection":            {Destination: Queue.Named("q"), ClientID: "other"},
-			"use Client.Request":                    {Destination: Destination{Kind: TemporaryQueue}},
-			"Consumer.AnySelector":                  {Destination: Queue.Named("q"), Selector: "n =="},
-			"AMQPriority":                           {Destination: Topic.Named("news"), Selector: "JMSPriority > 4"},
-			"fully qualified":                       {Destination: Topic.Named("a::b"), Subscription: "s", Durable: true, Shared: true, AnySelector: true},
+			"not that of the connection":            {Destination: amqpjms.Queue.Named("q"), ClientID: "other"},
+			"use Client.Request":                    {Destination: amqpjms.Destination{Kind: amqpjms.TemporaryQueue}},
+			"Consumer.AnySelector":                  {Destination: amqpjms.Queue.Named("q"), Selector: "n =="},
+			"AMQPriority":                           {Destination: amqpjms.Topic.Named("news"), Selector: "JMSPriority > 4"},
+			"fully qualified":                       {Destination: amqpjms.Topic.Named("a::b"), Subscription: "s", Durable: true, Shared: true, AnySelector: true},
 		} {
 			require.ErrorContains(t, <-g.consume(from, nil, nil), want)
 		}
-		require.NoError(t, <-g.consume(Consumer{Destination: Topic.Named("news"), Selector: "JMSPriority > 4", AnySelector: true}, nil, nil))
+		require.NoError(t, <-g.consume(amqpjms.Consumer{Destination: amqpjms.Topic.Named("news"), Selector: "JMSPriority > 4", AnySelector: true}, nil, nil))
 		require.Equal(t, 1, g.frames("attach", ""))
 	})
 }
@@ -149,9 +150,9 @@ func TestClientChecksLinkOptions(t *testing.T) {
 			"SourceDurability":          func(o *options) { o.SourceDurability = amqp.DurabilityNone },
 			"SourceExpiryPolicy":        func(o *options) { o.SourceExpiryPolicy = amqp.ExpiryPolicyLinkDetach },
 		} {
-			require.ErrorContains(t, <-g.consume(newsSubscriber(), &ConsumeOptions{Link: change}, nil), "link option "+field)
+			require.ErrorContains(t, <-g.consume(newsSubscriber(), &amqpjms.ConsumeOptions{Link: change}, nil), "link option "+field)
 		}
-		g.consume(Consumer{Destination: Queue.Named("q"), Selector: "n = 1"}, &ConsumeOptions{Link: func(o *options) {
+		g.consume(amqpjms.Consumer{Destination: amqpjms.Queue.Named("q"), Selector: "n = 1"}, &amqpjms.ConsumeOptions{Link: func(o *options) {
 			o.Filters = []amqp.LinkFilter{amqp.NewLinkFilter("own-filter", 1, "a")}
 		}}, nil)
 		require.Equal(t, 1, g.frames("attach", "own-filter"))

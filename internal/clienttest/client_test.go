@@ -1,4 +1,4 @@
-package amqpjms
+package clienttest
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/stretchr/testify/require"
 )
@@ -52,12 +53,12 @@ func TestClientFailsOver(t *testing.T) {
 			return first(ctx, network, address)
 		}
 		g.dial()
-		require.Equal(t, Artemis(), g.Peer())
+		require.Equal(t, amqpjms.Artemis(), g.Peer())
 		g.consume(fromQueue("q"), nil, nil)
 		g.crash()
 		require.NoError(t, g.sendText("q", "1"))
 		require.Equal(t, "1", g.handled.String())
-		require.Equal(t, ActiveMQ(), g.Peer())
+		require.Equal(t, amqpjms.ActiveMQ(), g.Peer())
 	})
 }
 
@@ -89,9 +90,9 @@ func TestClientCloseLetsHandlersFinishAndSend(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.dial()
 		g.publish("q", "1", "2", "3")
-		ended := g.consume(fromQueue("q"), nil, func(ctx context.Context, v View) error {
+		ended := g.consume(fromQueue("q"), nil, func(ctx context.Context, v amqpjms.View) error {
 			time.Sleep(10 * time.Second)
-			return g.Forward(ctx, Queue.Named("out"), v)
+			return g.Forward(ctx, amqpjms.Queue.Named("out"), v)
 		})
 		require.NoError(t, g.Close(t.Context()))
 		require.NoError(t, <-ended)
@@ -109,11 +110,11 @@ func TestClientCloseCancelsSlowHandler(t *testing.T) {
 	withRigs(t, map[string]row{
 		"context has ended": {0, context.DeadlineExceeded, nil},
 		"context ends":      {time.Second, context.DeadlineExceeded, nil},
-		"grace ends":        {time.Minute, nil, ErrGraceOverrun},
+		"grace ends":        {time.Minute, nil, amqpjms.ErrGraceOverrun},
 	}, func(t *testing.T, g *rig, row row) {
 		g.dial()
 		g.publish("q", "1")
-		ended := g.consume(fromQueue("q"), &ConsumeOptions{Attempts: 1}, func(ctx context.Context, _ View) error {
+		ended := g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Attempts: 1}, func(ctx context.Context, _ amqpjms.View) error {
 			<-ctx.Done()
 			return ctx.Err()
 		})
@@ -175,7 +176,7 @@ func TestClientCloseInEveryState(t *testing.T) {
 			g.broker.Cut()
 		}
 		time.Sleep(time.Second)
-		consumed, requested := g.consume(fromQueue("q"), nil, nil), g.request(NewText("1"))
+		consumed, requested := g.consume(fromQueue("q"), nil, nil), g.request(amqpjms.NewText("1"))
 		sent := inBackground(func() error { return g.sendText("q", "2") })
 
 		start := time.Now()
@@ -185,11 +186,11 @@ func TestClientCloseInEveryState(t *testing.T) {
 		require.ErrorIs(t, <-closed, row.want)
 		require.NoError(t, errors.Join(<-attached, <-consumed))
 		for _, err := range []error{<-sent, <-requested} {
-			require.NotEqual(t, errors.Is(err, ErrNotSent), errors.Is(err, ErrOutcomeUnknown), "%v", err)
+			require.NotEqual(t, errors.Is(err, amqpjms.ErrNotSent), errors.Is(err, amqpjms.ErrOutcomeUnknown), "%v", err)
 		}
 		require.LessOrEqual(t, time.Since(start), 6*time.Second)
 		require.False(t, g.Connected())
-		for _, err := range []error{g.sendText("q", "3"), <-g.request(NewText("4")), <-g.consume(fromQueue("q"), nil, nil), g.Unsubscribe(t.Context(), newsSubscriber())} {
+		for _, err := range []error{g.sendText("q", "3"), <-g.request(amqpjms.NewText("4")), <-g.consume(fromQueue("q"), nil, nil), g.Unsubscribe(t.Context(), newsSubscriber())} {
 			require.ErrorIs(t, err, net.ErrClosed)
 		}
 		require.Equal(t, []string{"billing/all"}, g.broker.Subscriptions())
@@ -203,7 +204,7 @@ func TestClientLosesNothingAmidFaults(t *testing.T) {
 		"links are lost":     func(b *amqptest.Broker) { b.Detach("q") },
 	}, func(t *testing.T, g *rig, fault func(*amqptest.Broker)) {
 		g.dial()
-		ended := g.consume(fromQueue("q"), &ConsumeOptions{Handlers: 4}, nil)
+		ended := g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Handlers: 4}, nil)
 		var results [4][30]error
 		var senders sync.WaitGroup
 		for group := range results {
@@ -212,8 +213,8 @@ func TestClientLosesNothingAmidFaults(t *testing.T) {
 					if n == 5+6*group {
 						fault(g.broker)
 					}
-					m := NewText(fmt.Sprintf("%d/%d", group, n))
-					m.GroupID = Some(fmt.Sprint(group))
+					m := amqpjms.NewText(fmt.Sprintf("%d/%d", group, n))
+					m.GroupID = amqpjms.Some(fmt.Sprint(group))
 					_, results[group][n] = g.Send(g.within(time.Minute), toQueue("q"), m)
 				}
 			})
@@ -229,7 +230,7 @@ func TestClientLosesNothingAmidFaults(t *testing.T) {
 				case err == nil:
 					require.Greater(t, at, last, "%d/%d is lost or out of order", group, n)
 					last = at
-				case !errors.Is(err, ErrOutcomeUnknown):
+				case !errors.Is(err, amqpjms.ErrOutcomeUnknown):
 					require.Negative(t, at, "%d/%d arrived after %v", group, n, err)
 				}
 			}

@@ -1,4 +1,4 @@
-package amqpjms
+package clienttest
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/amqpjms/amqpjms"
 	"github.com/stretchr/testify/require"
 )
 
@@ -35,13 +36,13 @@ func TestClientKeepsConsumersAtChannelMax(t *testing.T) {
 		g.dial()
 		g.publish("slow", "1")
 		g.consume(fromQueue("q"), nil, g.echo)
-		ended := g.consume(fromQueue("slow"), nil, func(context.Context, View) error {
+		ended := g.consume(fromQueue("slow"), nil, func(context.Context, amqpjms.View) error {
 			time.Sleep(5 * time.Second)
 			return nil
 		})
 		g.broker.Cut()
 		time.Sleep(time.Second)
-		require.NoError(t, <-g.request(NewText("2")))
+		require.NoError(t, <-g.request(amqpjms.NewText("2")))
 		time.Sleep(time.Minute)
 		require.NoError(t, g.Close(t.Context()))
 		require.NoError(t, <-ended)
@@ -53,14 +54,14 @@ func TestClientRequestsWaitForSession(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.broker.Sessions = 4
 		g.dial()
-		g.consume(fromQueue("q"), nil, func(ctx context.Context, v View) error {
+		g.consume(fromQueue("q"), nil, func(ctx context.Context, v amqpjms.View) error {
 			time.Sleep(time.Second)
 			return g.echo(ctx, v)
 		})
 		var results []<-chan error
 		for i := range 5 {
-			m := NewText("1")
-			m.ReplyTo = Queue.Named(strconv.Itoa(i))
+			m := amqpjms.NewText("1")
+			m.ReplyTo = amqpjms.Queue.Named(strconv.Itoa(i))
 			results = append(results, g.request(m))
 		}
 		for _, result := range results {
@@ -70,6 +71,7 @@ func TestClientRequestsWaitForSession(t *testing.T) {
 }
 
 func TestClientCachesLinksUpToBound(t *testing.T) {
+	const maxSenders = 128 // idle links that a connection keeps
 	withRig(t, func(t *testing.T, g *rig) {
 		g.dial()
 		for i := range maxSenders + 5 {

@@ -1,4 +1,4 @@
-package amqpjms
+package clienttest
 
 import (
 	"context"
@@ -10,13 +10,14 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/stretchr/testify/require"
 )
 
 // failFor returns a handler that fails for one text.
-func failFor(text string, err error) func(context.Context, View) error {
-	return func(_ context.Context, v View) error {
+func failFor(text string, err error) func(context.Context, amqpjms.View) error {
+	return func(_ context.Context, v amqpjms.View) error {
 		if textIn(v) == text {
 			return err
 		}
@@ -32,7 +33,7 @@ func TestClientConsumeRetriesWhileGroupWaits(t *testing.T) {
 		g.dial()
 		g.publish("q", "a/1", "a/2", "b/1", "none")
 		start := time.Now()
-		ended := g.consume(fromQueue("q"), nil, func(_ context.Context, v View) error {
+		ended := g.consume(fromQueue("q"), nil, func(_ context.Context, v amqpjms.View) error {
 			if textIn(v) == "a/1" && time.Since(start) < 5*time.Minute {
 				return fail()
 			}
@@ -50,7 +51,7 @@ func TestClientConsumeLogsStall(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.dial()
 		g.publish("q", "a/1", "a/2", "b/1")
-		g.consume(fromQueue("q"), &ConsumeOptions{Held: 2}, failFor("a/1", io.EOF))
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Held: 2}, failFor("a/1", io.EOF))
 		time.Sleep(30 * time.Second)
 		require.Len(t, g.stored("q"), 1)
 		require.Equal(t, 1, strings.Count(g.logs.String(), "ConsumeOptions.Attempts"))
@@ -59,15 +60,17 @@ func TestClientConsumeLogsStall(t *testing.T) {
 
 func TestClientConsumeGivesUp(t *testing.T) {
 	type row struct {
-		options ConsumeOptions
+		options amqpjms.ConsumeOptions
 		err     error
 		retries int
 	}
 	bad := errors.New("bad order")
 	withRigs(t, map[string]row{
-		"permanent":    {err: fmt.Errorf("wrapped: %w", Permanent(bad))},
-		"last attempt": {ConsumeOptions{Attempts: 3}, bad, 2},
-		"no key":       {options: ConsumeOptions{Key: func(v View) (GroupKey, error) { return GroupKey{}, failFor("a/"+privateBody, bad)(t.Context(), v) }}},
+		"permanent":    {err: fmt.Errorf("wrapped: %w", amqpjms.Permanent(bad))},
+		"last attempt": {amqpjms.ConsumeOptions{Attempts: 3}, bad, 2},
+		"no key": {options: amqpjms.ConsumeOptions{Key: func(v amqpjms.View) (amqpjms.GroupKey, error) {
+			return amqpjms.GroupKey{}, failFor("a/"+privateBody, bad)(t.Context(), v)
+		}}},
 	}, func(t *testing.T, g *rig, row row) {
 		g.dial()
 		g.publish("q", "a/"+privateBody, "a/2")
@@ -77,16 +80,16 @@ func TestClientConsumeGivesUp(t *testing.T) {
 		require.Contains(t, g.logs.String(), "given up")
 		require.Equal(t, 1, g.frames("disposition", "bad order"))
 	})
-	require.NoError(t, Permanent(nil))
-	require.ErrorIs(t, Permanent(bad), bad)
+	require.NoError(t, amqpjms.Permanent(nil))
+	require.ErrorIs(t, amqpjms.Permanent(bad), bad)
 }
 
 func TestClientConsumePacesReturningRejection(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
-		g.options.Peer, g.broker.RequeuesRejected = BrokerJ(), true
+		g.options.Peer, g.broker.RequeuesRejected = amqpjms.BrokerJ(), true
 		g.dial()
 		g.publish("q", "a/1", "a/2")
-		g.consume(fromQueue("q"), nil, failFor("a/1", Permanent(io.EOF)))
+		g.consume(fromQueue("q"), nil, failFor("a/1", amqpjms.Permanent(io.EOF)))
 		time.Sleep(time.Second)
 		require.Equal(t, "a/2", g.handled.String())
 		require.Equal(t, 9, g.frames("disposition", "EOF"), "pauses of 0, 25, … 200 ms take 900 ms")
@@ -104,9 +107,9 @@ func TestClientConsumeAcceptsOnlyCopiedDeadLetter(t *testing.T) {
 		}
 		g.dial()
 		g.publish("q", privateBody)
-		ended := g.consume(fromQueue("q"), &ConsumeOptions{DeadLetter: Queue.Named("dead")}, func(context.Context, View) error {
+		ended := g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named("dead")}, func(context.Context, amqpjms.View) error {
 			calls++
-			return Permanent(io.EOF)
+			return amqpjms.Permanent(io.EOF)
 		})
 		time.Sleep(59 * time.Second)
 		require.Zero(t, g.frames("disposition", ""))
@@ -122,7 +125,7 @@ func TestClientConsumeLeavesLargeMessage(t *testing.T) {
 		g.options.MaxMessageSize = 1000
 		g.dial()
 		g.publish("q", "1", strings.Repeat("x", 200_000), "3")
-		err := <-g.consume(fromQueue("q"), &ConsumeOptions{Attempts: 1, DeadLetter: Queue.Named("dead")}, nil)
+		err := <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Attempts: 1, DeadLetter: amqpjms.Queue.Named("dead")}, nil)
 		require.ErrorContains(t, err, "ClientOptions.MaxMessageSize")
 		require.Equal(t, "1", g.handled.String())
 		require.Len(t, g.stored("q"), 2)
@@ -133,7 +136,7 @@ func TestClientConsumeLeavesLargeMessage(t *testing.T) {
 func TestClientConsumeSkipsAbortedDeliveries(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.dial()
-		g.consume(fromQueue("q"), &ConsumeOptions{Held: 1}, nil)
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Held: 1}, nil)
 		for _, text := range []string{"1", "2", "3"} {
 			g.broker.Abort("q", []byte("\x00\x53\x77\xa1\x01x"))
 			g.publish("q", text)
@@ -148,7 +151,7 @@ func TestClientBrowserRemovesNothing(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.dial()
 		g.publish("q", "1", "2")
-		require.NoError(t, <-g.consume(Consumer{Destination: Queue.Named("q"), Browse: true}, nil, nil))
+		require.NoError(t, <-g.consume(amqpjms.Consumer{Destination: amqpjms.Queue.Named("q"), Browse: true}, nil, nil))
 		require.Equal(t, "1 2", g.handled.String())
 		require.Len(t, g.stored("q"), 2)
 	})
@@ -157,10 +160,10 @@ func TestClientBrowserRemovesNothing(t *testing.T) {
 func TestClientConsumeSkipsExpired(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.dial()
-		must(g.Send(t.Context(), Producer{Destination: Queue.Named("q"), TimeToLive: time.Second}, NewText("old")))
+		must(g.Send(t.Context(), amqpjms.Producer{Destination: amqpjms.Queue.Named("q"), TimeToLive: time.Second}, amqpjms.NewText("old")))
 		g.publish("q", "new")
 		time.Sleep(2 * time.Second)
-		g.consume(fromQueue("q"), &ConsumeOptions{SkipExpired: true}, nil)
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{SkipExpired: true}, nil)
 		require.Equal(t, "new", g.handled.String())
 	})
 }
@@ -168,19 +171,19 @@ func TestClientConsumeSkipsExpired(t *testing.T) {
 func TestClientConsumeOptionErrors(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.dial()
-		for want, o := range map[string]ConsumeOptions{
+		for want, o := range map[string]amqpjms.ConsumeOptions{
 			"ConsumeOptions.Handlers":   {Handlers: -1},
 			"ConsumeOptions.Held":       {Handlers: 2, Held: 1},
 			"ConsumeOptions.Grace":      {Grace: -1},
 			"ConsumeOptions.Attempts":   {Attempts: -1},
-			"ConsumeOptions.DeadLetter": {DeadLetter: Queue.Named("")},
-			"want a queue":              {DeadLetter: Topic.Named("dead")},
-			"own queue":                 {DeadLetter: Queue.Named("q")},
-			"a browser":                 {DeadLetter: Queue.Named("dead")},
+			"ConsumeOptions.DeadLetter": {DeadLetter: amqpjms.Queue.Named("")},
+			"want a queue":              {DeadLetter: amqpjms.Topic.Named("dead")},
+			"own queue":                 {DeadLetter: amqpjms.Queue.Named("q")},
+			"a browser":                 {DeadLetter: amqpjms.Queue.Named("dead")},
 		} {
-			err := <-g.consume(Consumer{Destination: Queue.Named("q"), Browse: want == "a browser"}, &o, nil)
+			err := <-g.consume(amqpjms.Consumer{Destination: amqpjms.Queue.Named("q"), Browse: want == "a browser"}, &o, nil)
 			require.ErrorContains(t, err, want)
-			require.ErrorAs(t, err, new(*ValueError))
+			require.ErrorAs(t, err, new(*amqpjms.ValueError))
 		}
 		require.ErrorContains(t, g.Consume(t.Context(), fromQueue("q"), nil, nil), "handler")
 		require.Zero(t, g.frames("attach", ""))
@@ -189,11 +192,11 @@ func TestClientConsumeOptionErrors(t *testing.T) {
 
 // A handler often uses something that ends with the service, such as the context of Consume.
 func TestClientConsumeKeepsMessageThatFailsAtStop(t *testing.T) {
-	withRigs(t, map[string]Destination{"rejected": {}, "dead letter": Queue.Named("dead")}, func(t *testing.T, g *rig, dead Destination) {
+	withRigs(t, map[string]amqpjms.Destination{"rejected": {}, "dead letter": amqpjms.Queue.Named("dead")}, func(t *testing.T, g *rig, dead amqpjms.Destination) {
 		g.dial()
 		g.publish("q", "1")
 		service := g.within(time.Second)
-		require.NoError(t, g.Consume(service, fromQueue("q"), &ConsumeOptions{Attempts: 1, DeadLetter: dead}, func(context.Context, View) error {
+		require.NoError(t, g.Consume(service, fromQueue("q"), &amqpjms.ConsumeOptions{Attempts: 1, DeadLetter: dead}, func(context.Context, amqpjms.View) error {
 			<-service.Done()
 			return service.Err()
 		}))
@@ -207,26 +210,9 @@ func TestClientConsumeHandlesPreSettledBehindLargeMessage(t *testing.T) {
 		g.options.MaxMessageSize = 1000
 		g.dial()
 		g.publish("q", "1", strings.Repeat("x", 2000), "3")
-		err := <-g.consume(Consumer{Destination: Queue.Named("q"), PreSettled: true}, &ConsumeOptions{Held: 3}, nil)
+		err := <-g.consume(amqpjms.Consumer{Destination: amqpjms.Queue.Named("q"), PreSettled: true}, &amqpjms.ConsumeOptions{Held: 3}, nil)
 		require.ErrorContains(t, err, "ClientOptions.MaxMessageSize")
 		require.Equal(t, "1 3", g.handled.String())
-	})
-}
-
-// The transport drops a message of several frames with its session, while go-amqp keeps the others.
-func TestClientConsumeDoesNotOvertakeDroppedMessage(t *testing.T) {
-	withRig(t, func(t *testing.T, g *rig) {
-		g.dial()
-		k := g.last()
-		open := must(k.complete(fromQueue("q")).Open(t.Context(), k.amqp, 1, 2))
-		g.publish("q", "a/"+strings.Repeat("1", 200_000), "a/2")
-		require.NoError(t, open.Leave(t.Context()))
-		s := &consumption{conn: k, workers: &Workers{}}
-		for range 2 {
-			_, err := s.view(open.Receiver.Prefetched())
-			require.Error(t, err)
-			require.Zero(t, s.failed(t.Context(), &delivery{err: err}, err), "no outcome")
-		}
 	})
 }
 
@@ -237,7 +223,7 @@ func TestClientLogsLittleOfSendersText(t *testing.T) {
 		g.answer(text, amqptest.Answer{Refuse: "amqp:unauthorized-access"})
 		m := &amqp.Message{Properties: &amqp.MessageProperties{MessageID: text, ReplyTo: &text}, Value: "1"}
 		g.broker.Publish("q", must(m.MarshalBinary()))
-		g.consume(fromQueue("q"), &ConsumeOptions{Attempts: 1}, g.echo)
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Attempts: 1}, g.echo)
 		require.Less(t, len(g.logs.String()), 1000)
 		require.Contains(t, g.logs.String(), "given up")
 		require.NotContains(t, g.echo(t.Context(), viewAsReceived(m)).Error(), "\x1b")

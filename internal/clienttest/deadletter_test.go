@@ -1,4 +1,4 @@
-package amqpjms
+package clienttest
 
 import (
 	"context"
@@ -8,17 +8,18 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
 	"github.com/stretchr/testify/require"
 )
 
 func TestClientDeadLetterAndBack(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.dial()
-		m := NewText(privateBody)
-		m.GroupID, m.Properties = Some("a"), []Entry{{"n", 7}, {"_AMQ_DUPL_ID", "once"}}
-		must(g.Send(t.Context(), Producer{Destination: Queue.Named("q"), TimeToLive: 3 * time.Hour, DeliveryDelay: 2 * time.Hour}, m))
+		m := amqpjms.NewText(privateBody)
+		m.GroupID, m.Properties = amqpjms.Some("a"), []amqpjms.Entry{{Name: "n", Value: 7}, {Name: "_AMQ_DUPL_ID", Value: "once"}}
+		must(g.Send(t.Context(), amqpjms.Producer{Destination: amqpjms.Queue.Named("q"), TimeToLive: 3 * time.Hour, DeliveryDelay: 2 * time.Hour}, m))
 		want := g.stored("q")[0].Properties
-		require.NoError(t, <-g.consume(fromQueue("q"), &ConsumeOptions{Attempts: 1, DeadLetter: Queue.Named("dead")}, failFor(privateBody, io.EOF)))
+		require.NoError(t, <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Attempts: 1, DeadLetter: amqpjms.Queue.Named("dead")}, failFor(privateBody, io.EOF)))
 
 		dead := g.stored("dead")[0]
 		*want.To, want.AbsoluteExpiryTime = "dead", nil
@@ -28,12 +29,12 @@ func TestClientDeadLetterAndBack(t *testing.T) {
 		require.Equal(t, map[string]any{"n": int64(7), "DeadLetterReason": "EOF", "DeadLetterSource": "q"}, dead.ApplicationProperties)
 
 		*want.To = "q"
-		for i, v := range []View{viewAsReceived(dead), Consumer{Peer: Artemis()}.View(dead, time.Now())} {
-			require.NoError(t, g.Forward(t.Context(), Queue.Named("q"), v))
+		for i, v := range []amqpjms.View{viewAsReceived(dead), amqpjms.Consumer{Peer: amqpjms.Artemis()}.View(dead, time.Now())} {
+			require.NoError(t, g.Forward(t.Context(), amqpjms.Queue.Named("q"), v))
 			require.Equal(t, want, g.stored("q")[i].Properties)
 			require.Equal(t, privateBody, g.stored("q")[i].Value)
 		}
-		requireFate(t, g.Forward(t.Context(), Queue.Named("q"), View{}), ErrNotSent)
+		requireFate(t, g.Forward(t.Context(), amqpjms.Queue.Named("q"), amqpjms.View{}), amqpjms.ErrNotSent)
 	})
 }
 
@@ -46,7 +47,7 @@ func TestClientDeadLettersUnparsableBytes(t *testing.T) {
 		g.dial()
 		g.broker.Publish("q", []byte(encoded))
 		g.publish("q", "next")
-		require.NoError(t, <-g.consume(fromQueue("q"), &ConsumeOptions{DeadLetter: Queue.Named("dead")}, nil))
+		require.NoError(t, <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named("dead")}, nil))
 		require.Equal(t, "next", g.handled.String())
 		require.Equal(t, encoded, string(g.stored("dead")[0].GetData()))
 		require.Contains(t, g.stored("dead")[0].ApplicationProperties["DeadLetterReason"], "at byte")
@@ -67,8 +68,8 @@ func TestClientCarriesWhatGoAMQPCannotDecode(t *testing.T) {
 			"00a311616d71703a616d71702d76616c75653a2aa10178", // symbolic descriptor
 		}
 		g.dial()
-		var kept []View
-		ended := g.consume(newsSubscriber(), nil, func(_ context.Context, v View) error {
+		var kept []amqpjms.View
+		ended := g.consume(newsSubscriber(), nil, func(_ context.Context, v amqpjms.View) error {
 			kept = append(kept, v)
 			return nil
 		})
@@ -79,7 +80,7 @@ func TestClientCarriesWhatGoAMQPCannotDecode(t *testing.T) {
 		require.Len(t, kept, len(bodies))
 		for i, body := range bodies {
 			require.Equal(t, body, hex.EncodeToString(kept[i].Encoded()))
-			require.NoError(t, g.Forward(t.Context(), Queue.Named("out"), kept[i]))
+			require.NoError(t, g.Forward(t.Context(), amqpjms.Queue.Named("out"), kept[i]))
 			require.Regexp(t, body+"$", hex.EncodeToString(g.broker.Messages("out")[i]))
 		}
 	})

@@ -1,4 +1,4 @@
-package amqpjms
+package clienttest
 
 import (
 	"errors"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/stretchr/testify/require"
 )
@@ -37,15 +38,15 @@ func TestClientServesOrRefusesDelay(t *testing.T) {
 		}
 		g.dial()
 		delayed := &amqp.Message{Value: "1", Annotations: amqp.Annotations{"x-opt-delivery-time": time.Now().Add(time.Hour).UnixMilli()}}
-		_, err := g.Send(t.Context(), Producer{Destination: Queue.Named("q"), DeliveryDelay: time.Hour}, NewText("1"))
-		for _, err := range []error{err, g.Forward(t.Context(), Queue.Named("q"), viewAsReceived(delayed))} {
+		_, err := g.Send(t.Context(), amqpjms.Producer{Destination: amqpjms.Queue.Named("q"), DeliveryDelay: time.Hour}, amqpjms.NewText("1"))
+		for _, err := range []error{err, g.Forward(t.Context(), amqpjms.Queue.Named("q"), viewAsReceived(delayed))} {
 			if row.want == "" {
 				require.NoError(t, err)
 				continue
 			}
-			requireFate(t, err, ErrNotSent)
+			requireFate(t, err, amqpjms.ErrNotSent)
 			require.ErrorContains(t, err, row.want)
-			require.Equal(t, row.probe.Refuse == "", errors.Is(err, ErrUnsupported), "%v", err)
+			require.Equal(t, row.probe.Refuse == "", errors.Is(err, amqpjms.ErrUnsupported), "%v", err)
 		}
 		require.Equal(t, row.transfers, g.frames("transfer", ""))
 		require.NoError(t, g.sendText("q", "not delayed"))

@@ -1,4 +1,4 @@
-package amqpjms
+package clienttest
 
 import (
 	"context"
@@ -13,13 +13,14 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
 	"github.com/stretchr/testify/require"
 )
 
 func TestClientDialErrors(t *testing.T) {
 	type row struct {
 		url     string
-		options ClientOptions
+		options amqpjms.ClientOptions
 		want    string
 	}
 	withRigs(t, map[string]row{
@@ -31,13 +32,13 @@ func TestClientDialErrors(t *testing.T) {
 		"query":             {url: rigURL + "?a=b", want: "path or query"},
 		"wrong password":    {url: "amqp://user:hunter22@127.0.0.1", want: "refused the credentials"},
 		"no password":       {url: "amqp://127.0.0.1", want: "refused the credentials"},
-		"failover":          {rigURL, ClientOptions{Failover: []string{rigPassword}}, "URL number 2"},
-		"two ids":           {rigURL, ClientOptions{ClientID: "a", Conn: amqp.ConnOptions{ContainerID: "b"}}, "ClientOptions.ClientID"},
-		"invalid id":        {rigURL, ClientOptions{ClientID: "\xff"}, "UTF-8"},
-		"message size":      {rigURL, ClientOptions{MaxMessageSize: -1}, "ClientOptions.MaxMessageSize"},
-		"small frames":      {rigURL, ClientOptions{Conn: amqp.ConnOptions{MaxFrameSize: 511}}, "MaxFrameSize"},
-		"large frames":      {rigURL, ClientOptions{Conn: amqp.ConnOptions{MaxFrameSize: 16<<20 + 1}}, "MaxFrameSize"},
-		"unused TLS":        {rigURL, ClientOptions{Conn: amqp.ConnOptions{TLSConfig: &tls.Config{}}}, "use amqps"},
+		"failover":          {rigURL, amqpjms.ClientOptions{Failover: []string{rigPassword}}, "URL number 2"},
+		"two ids":           {rigURL, amqpjms.ClientOptions{ClientID: "a", Conn: amqp.ConnOptions{ContainerID: "b"}}, "ClientOptions.ClientID"},
+		"invalid id":        {rigURL, amqpjms.ClientOptions{ClientID: "\xff"}, "UTF-8"},
+		"message size":      {rigURL, amqpjms.ClientOptions{MaxMessageSize: -1}, "ClientOptions.MaxMessageSize"},
+		"small frames":      {rigURL, amqpjms.ClientOptions{Conn: amqp.ConnOptions{MaxFrameSize: 511}}, "MaxFrameSize"},
+		"large frames":      {rigURL, amqpjms.ClientOptions{Conn: amqp.ConnOptions{MaxFrameSize: 16<<20 + 1}}, "MaxFrameSize"},
+		"unused TLS":        {rigURL, amqpjms.ClientOptions{Conn: amqp.ConnOptions{TLSConfig: &tls.Config{}}}, "use amqps"},
 	}, func(t *testing.T, g *rig, row row) {
 		start := time.Now()
 		row.options.DialContext = g.options.DialContext
@@ -66,7 +67,7 @@ func TestClientDialWaitsForClientID(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.broker.UniqueIDs = true
 		g.dial()
-		_, err := Dial(g.within(time.Second), rigURL, &g.options)
+		_, err := amqpjms.Dial(g.within(time.Second), rigURL, &g.options)
 		require.ErrorContains(t, err, "client id is in use")
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 

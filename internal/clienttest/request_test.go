@@ -1,9 +1,11 @@
-package amqpjms
+package clienttest
 
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,12 +14,13 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/stretchr/testify/require"
 )
 
 // request sends m to the queue "q", and expects its own text as the reply.
-func (g *rig) request(m *Message) <-chan error {
+func (g *rig) request(m *amqpjms.Message) <-chan error {
 	return inBackground(func() error {
 		reply, err := g.Request(g.within(time.Minute), toQueue("q"), m)
 		if err == nil && textIn(reply) != m.Body.Value {
@@ -27,25 +30,27 @@ func (g *rig) request(m *Message) <-chan error {
 	})
 }
 
-func (g *rig) echo(ctx context.Context, v View) error { return g.Reply(ctx, v, NewText(textIn(v))) }
+func (g *rig) echo(ctx context.Context, v amqpjms.View) error {
+	return g.Reply(ctx, v, amqpjms.NewText(textIn(v)))
+}
 
 func TestClientRequestsShareTemporaryQueue(t *testing.T) {
-	withRigs(t, map[string]func(View) (ID, error){
-		"by message id": View.MessageID, "by correlation id": View.CorrelationID,
-	}, func(t *testing.T, g *rig, id func(View) (ID, error)) {
+	withRigs(t, map[string]func(amqpjms.View) (amqpjms.ID, error){
+		"by message id": amqpjms.View.MessageID, "by correlation id": amqpjms.View.CorrelationID,
+	}, func(t *testing.T, g *rig, id func(amqpjms.View) (amqpjms.ID, error)) {
 		g.dial()
 		var results []<-chan error
 		for i := range 10 {
-			m := NewText(strconv.Itoa(i))
+			m := amqpjms.NewText(strconv.Itoa(i))
 			if i%2 == 0 {
-				m.CorrelationID = NewID()
+				m.CorrelationID = amqpjms.NewID()
 			}
 			results = append(results, g.request(m))
 		}
 		for i, m := range slices.Backward(g.stored("q")) {
 			require.Equal(t, "temp-queue-1", *m.Properties.ReplyTo)
 			require.Equal(t, i%2 == 1, m.Properties.CorrelationID == m.Properties.MessageID)
-			reply := NewText(strconv.Itoa(i))
+			reply := amqpjms.NewText(strconv.Itoa(i))
 			reply.CorrelationID = must(id(viewAsReceived(m)))
 			require.NoError(t, g.Reply(t.Context(), viewAsReceived(m), reply))
 		}
@@ -58,8 +63,8 @@ func TestClientRequestsShareTemporaryQueue(t *testing.T) {
 func TestClientRequestRefusesIDInFlight(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.dial()
-		m := NewText("1")
-		m.CorrelationID = NewID()
+		m := amqpjms.NewText("1")
+		m.CorrelationID = amqpjms.NewID()
 		first := g.request(m)
 		for range 2 {
 			require.ErrorContains(t, <-g.request(m), "already in flight")
@@ -71,11 +76,12 @@ func TestClientRequestRefusesIDInFlight(t *testing.T) {
 }
 
 func TestClientRequestDropsLateReplies(t *testing.T) {
+	const replyCredit = 256
 	withRig(t, func(t *testing.T, g *rig) {
 		g.dial()
-		requireFate(t, <-g.request(NewText("late")), ErrOutcomeUnknown)
-		g.publish("temp-queue-1", make([]string, defaultHeld+1)...) // more than the link's credit
-		second := g.request(NewText("in time"))
+		requireFate(t, <-g.request(amqpjms.NewText("late")), amqpjms.ErrOutcomeUnknown)
+		g.publish("temp-queue-1", make([]string, replyCredit+1)...) // more than the link's credit
+		second := g.request(amqpjms.NewText("in time"))
 		g.consume(fromQueue("q"), nil, g.echo)
 		require.NoError(t, <-second)
 	})
@@ -87,20 +93,20 @@ func TestClientRequestFailsWithItsQueue(t *testing.T) {
 		"link is lost":       func(b *amqptest.Broker) { b.Detach("temp-queue-1") },
 	}, func(t *testing.T, g *rig, fault func(*amqptest.Broker)) {
 		g.dial()
-		start, result := time.Now(), g.request(NewText("1"))
+		start, result := time.Now(), g.request(amqpjms.NewText("1"))
 		fault(g.broker)
-		requireFate(t, <-result, ErrOutcomeUnknown)
+		requireFate(t, <-result, amqpjms.ErrOutcomeUnknown)
 		require.Zero(t, time.Since(start))
 		g.consume(fromQueue("q"), nil, g.echo)
-		require.NoError(t, <-g.request(NewText("2")))
+		require.NoError(t, <-g.request(amqpjms.NewText("2")))
 	})
 }
 
 func TestClientRequestSelectsFromReplyTo(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.dial()
-		m := NewText("1")
-		m.ReplyTo, m.MessageID = Queue.Named("replies"), must(ParseID("ID:mine"))
+		m := amqpjms.NewText("1")
+		m.ReplyTo, m.MessageID = amqpjms.Queue.Named("replies"), must(amqpjms.ParseID("ID:mine"))
 		result := g.request(m)
 		g.broker.Cut()
 		g.consume(fromQueue("q"), nil, g.echo)
@@ -112,16 +118,16 @@ func TestClientRequestSelectsFromReplyTo(t *testing.T) {
 }
 
 func TestClientRequestNeedsFeature(t *testing.T) {
-	withRigs(t, map[string]Destination{"temporary queues": {}, "selectors": Queue.Named("replies")}, func(t *testing.T, g *rig, replyTo Destination) {
-		g.options.Peer = RabbitMQ()
+	withRigs(t, map[string]amqpjms.Destination{"temporary queues": {}, "selectors": amqpjms.Queue.Named("replies")}, func(t *testing.T, g *rig, replyTo amqpjms.Destination) {
+		g.options.Peer = amqpjms.RabbitMQ()
 		g.dial()
-		err := <-g.request(&Message{ReplyTo: replyTo})
-		requireFate(t, err, ErrNotSent)
-		require.ErrorIs(t, err, ErrUnsupported)
+		err := <-g.request(&amqpjms.Message{ReplyTo: replyTo})
+		requireFate(t, err, amqpjms.ErrNotSent)
+		require.ErrorIs(t, err, amqpjms.ErrUnsupported)
 	})
 }
 
-func requestWithHeader(h amqp.MessageHeader) View {
+func requestWithHeader(h amqp.MessageHeader) amqpjms.View {
 	to := "replies"
 	return viewAsReceived(&amqp.Message{Header: &h, Properties: &amqp.MessageProperties{MessageID: "ID:1", ReplyTo: &to}, Value: privateBody})
 }
@@ -140,24 +146,25 @@ func TestClientReplyNeedsReplyTo(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.dial()
 		err := g.echo(t.Context(), viewAsReceived(&amqp.Message{Value: "1"}))
-		require.ErrorIs(t, err, ErrNoReplyTo)
-		require.ErrorAs(t, err, new(*permanentError))
+		require.ErrorIs(t, err, amqpjms.ErrNoReplyTo)
+		permanent := reflect.TypeOf(amqpjms.Permanent(io.EOF))
+		require.ErrorAs(t, err, reflect.New(permanent).Interface())
 	})
 }
 
 func TestClientReplyToRequesterThatLeft(t *testing.T) {
 	type row struct {
-		peer   Peer
+		peer   amqpjms.Peer
 		refuse string
 		state  []byte
 		want   error
 	}
 	withRigs(t, map[string]row{
 		"link refused":  {refuse: "amqp:not-found"},
-		"unroutable":    {peer: RabbitMQ(), state: amqptest.Released()},
-		"only released": {state: amqptest.Released(), want: ErrReleased},
+		"unroutable":    {peer: amqpjms.RabbitMQ(), state: amqptest.Released()},
+		"only released": {state: amqptest.Released(), want: amqpjms.ErrReleased},
 		"deleted":       {state: amqptest.RejectedWith("amqp:resource-deleted")},
-		"only full":     {state: amqptest.RejectedWith("amqp:resource-limit-exceeded"), want: ErrNotAccepted},
+		"only full":     {state: amqptest.RejectedWith("amqp:resource-limit-exceeded"), want: amqpjms.ErrNotAccepted},
 	}, func(t *testing.T, g *rig, row row) {
 		g.answer("replies", amqptest.Answer{Refuse: row.refuse})
 		g.broker.Outcome = func(string, []byte) []byte { return row.state }
@@ -184,7 +191,7 @@ func (c *mutedConn) Write(b []byte) (int, error) {
 func TestClientCallEndsWithContextAtSilentBroker(t *testing.T) {
 	withRigs(t, map[string]func(context.Context, *rig) error{
 		"Request": func(ctx context.Context, g *rig) error {
-			_, err := g.Request(ctx, toQueue("q"), &Message{ReplyTo: Queue.Named("replies")})
+			_, err := g.Request(ctx, toQueue("q"), &amqpjms.Message{ReplyTo: amqpjms.Queue.Named("replies")})
 			return err
 		},
 		"Unsubscribe": func(ctx context.Context, g *rig) error { return g.Unsubscribe(ctx, newsSubscriber()) },
@@ -212,7 +219,7 @@ func TestClientRequestRecoversFromUnansweredAttach(t *testing.T) {
 		}
 		g.dial()
 		g.consume(fromQueue("q"), nil, g.echo)
-		requireFate(t, <-g.request(NewText("1")), ErrNotSent)
-		require.NoError(t, <-g.request(NewText("2")))
+		requireFate(t, <-g.request(amqpjms.NewText("1")), amqpjms.ErrNotSent)
+		require.NoError(t, <-g.request(amqpjms.NewText("2")))
 	})
 }

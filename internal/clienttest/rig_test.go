@@ -1,4 +1,4 @@
-package amqpjms
+package clienttest
 
 import (
 	"bytes"
@@ -15,16 +15,17 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/stretchr/testify/require"
 )
 
 // A rig is a Client and its broker in a synctest bubble, which fails if Close leaves a goroutine.
 type rig struct {
-	*Client
+	*amqpjms.Client
 	t             *testing.T
 	broker        *amqptest.Broker
-	options       ClientOptions
+	options       amqpjms.ClientOptions
 	down          atomic.Bool // dialing fails
 	logs, handled journal
 }
@@ -37,7 +38,7 @@ const rigURL = "amqp://user:" + rigPassword + "@127.0.0.1"
 func withRig(t *testing.T, test func(*testing.T, *rig)) {
 	synctest.Test(t, func(t *testing.T) {
 		g := &rig{t: t, broker: &amqptest.Broker{Product: "apache-activemq-artemis", Password: rigPassword}}
-		g.options = ClientOptions{ClientID: "billing", Conn: amqp.ConnOptions{IdleTimeout: -1}, Logger: slog.New(slog.NewTextHandler(&g.logs, nil))}
+		g.options = amqpjms.ClientOptions{ClientID: "billing", Conn: amqp.ConnOptions{IdleTimeout: -1}, Logger: slog.New(slog.NewTextHandler(&g.logs, nil))}
 		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
 			if g.down.Load() {
 				return nil, errors.New("broker is down")
@@ -65,7 +66,7 @@ func withRigs[Row any](t *testing.T, rows map[string]Row, test func(*testing.T, 
 func (g *rig) dial() { require.NoError(g.t, g.dialURL(rigURL)) }
 
 func (g *rig) dialURL(url string) (err error) {
-	g.Client, err = Dial(g.within(time.Minute), url, &g.options)
+	g.Client, err = amqpjms.Dial(g.within(time.Minute), url, &g.options)
 	return err
 }
 
@@ -105,14 +106,14 @@ func (g *rig) publish(address string, texts ...string) {
 }
 
 func (g *rig) sendText(queue, text string) error {
-	_, err := g.Send(g.within(time.Minute), toQueue(queue), NewText(text))
+	_, err := g.Send(g.within(time.Minute), toQueue(queue), amqpjms.NewText(text))
 	return err
 }
 
 // consume runs Consume for up to an hour, and notes each text that handle, unless it is nil, accepts.
-func (g *rig) consume(from Consumer, o *ConsumeOptions, handle func(context.Context, View) error) <-chan error {
+func (g *rig) consume(from amqpjms.Consumer, o *amqpjms.ConsumeOptions, handle func(context.Context, amqpjms.View) error) <-chan error {
 	return inBackground(func() error {
-		return g.Consume(g.within(time.Hour), from, o, func(ctx context.Context, v View) (err error) {
+		return g.Consume(g.within(time.Hour), from, o, func(ctx context.Context, v amqpjms.View) (err error) {
 			if handle != nil {
 				err = handle(ctx, v)
 			}
@@ -154,28 +155,32 @@ func inBackground(f func() error) <-chan error {
 	return result
 }
 
-func toQueue(name string) Producer   { return Producer{Destination: Queue.Named(name)} }
-func fromQueue(name string) Consumer { return Consumer{Destination: Queue.Named(name)} }
-
-func newsSubscriber() Consumer {
-	return Consumer{Destination: Topic.Named("news"), Subscription: "all", Durable: true}
+func toQueue(name string) amqpjms.Producer {
+	return amqpjms.Producer{Destination: amqpjms.Queue.Named(name)}
+}
+func fromQueue(name string) amqpjms.Consumer {
+	return amqpjms.Consumer{Destination: amqpjms.Queue.Named(name)}
 }
 
-func textIn(v View) string {
+func newsSubscriber() amqpjms.Consumer {
+	return amqpjms.Consumer{Destination: amqpjms.Topic.Named("news"), Subscription: "all", Durable: true}
+}
+
+func textIn(v amqpjms.View) string {
 	text, _ := v.Text()
 	return text.Or("?")
 }
 
-func viewAsReceived(m *amqp.Message) View {
-	raw := new(RawMessage)
-	return Consumer{Peer: Artemis()}.ViewRaw(must(raw, raw.Parse(must(m.MarshalBinary()))), time.Now())
+func viewAsReceived(m *amqp.Message) amqpjms.View {
+	raw := new(amqpjms.RawMessage)
+	return amqpjms.Consumer{Peer: amqpjms.Artemis()}.ViewRaw(must(raw, raw.Parse(must(m.MarshalBinary()))), time.Now())
 }
 
 // requireFate checks that err matches fate, ErrNotSent or ErrOutcomeUnknown, and not the other.
 func requireFate(t *testing.T, err, fate error) {
 	t.Helper()
 	require.ErrorIs(t, err, fate)
-	require.False(t, errors.Is(err, ErrNotSent) && errors.Is(err, ErrOutcomeUnknown), "%v matches both", err)
+	require.False(t, errors.Is(err, amqpjms.ErrNotSent) && errors.Is(err, amqpjms.ErrOutcomeUnknown), "%v matches both", err)
 }
 
 // A journal collects the writes of several goroutines.
@@ -197,4 +202,12 @@ func (j *journal) String() string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return strings.Join(j.entries, " ")
+}
+
+// must returns v. It is for values that cannot be errors here.
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
 }

@@ -1,4 +1,4 @@
-package amqpjms
+package clienttest
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/stretchr/testify/require"
 )
@@ -15,10 +16,10 @@ func TestClientSendsWholeMessage(t *testing.T) {
 	withRigs(t, map[string]int{"short": 1, "one frame": 300, "several frames": 200_000}, func(t *testing.T, g *rig, size int) {
 		g.dial()
 		text := strings.Repeat("x", size)
-		m := NewText(text)
-		m.MessageID, m.Properties = must(ParseID("ID:mine")), []Entry{{"n", 7}}
+		m := amqpjms.NewText(text)
+		m.MessageID, m.Properties = must(amqpjms.ParseID("ID:mine")), []amqpjms.Entry{{Name: "n", Value: 7}}
 		require.Equal(t, m.MessageID, must(g.Send(t.Context(), toQueue("q"), m)).MessageID)
-		require.Equal(t, []Entry{{"n", 7}}, m.Properties)
+		require.Equal(t, []amqpjms.Entry{{Name: "n", Value: 7}}, m.Properties)
 		got := g.stored("q")[0]
 		require.Equal(t, "ID:mine", got.Properties.MessageID)
 		require.Equal(t, int64(7), got.ApplicationProperties["n"])
@@ -30,28 +31,28 @@ func TestClientSendsWholeMessage(t *testing.T) {
 
 func TestClientSendReportsOutcome(t *testing.T) {
 	type row struct {
-		kind  DestinationKind
+		kind  amqpjms.DestinationKind
 		state []byte
 		want  error
 	}
 	withRigs(t, map[string]row{
-		"rejected":            {Queue, amqptest.Rejected(), ErrNotAccepted},
-		"rejected with error": {Topic, amqptest.RejectedWith("amqp:not-allowed"), ErrNotAccepted},
-		"modified":            {Queue, amqptest.Modified(), ErrNotAccepted},
-		"released":            {Queue, amqptest.Released(), ErrReleased},
-		"no subscribers":      {Topic, amqptest.Released(), nil},
-		"released topic":      {Topic, amqptest.Released(), ErrReleased},
+		"rejected":            {amqpjms.Queue, amqptest.Rejected(), amqpjms.ErrNotAccepted},
+		"rejected with error": {amqpjms.Topic, amqptest.RejectedWith("amqp:not-allowed"), amqpjms.ErrNotAccepted},
+		"modified":            {amqpjms.Queue, amqptest.Modified(), amqpjms.ErrNotAccepted},
+		"released":            {amqpjms.Queue, amqptest.Released(), amqpjms.ErrReleased},
+		"no subscribers":      {amqpjms.Topic, amqptest.Released(), nil},
+		"released topic":      {amqpjms.Topic, amqptest.Released(), amqpjms.ErrReleased},
 	}, func(t *testing.T, g *rig, row row) {
 		g.broker.Outcome = func(string, []byte) []byte { return row.state }
 		if row.want == nil {
-			g.options.Peer = RabbitMQ()
+			g.options.Peer = amqpjms.RabbitMQ()
 		}
 		g.dial()
-		stamp, err := g.Send(t.Context(), Producer{Destination: row.kind.Named("q")}, NewText(privateBody))
+		stamp, err := g.Send(t.Context(), amqpjms.Producer{Destination: row.kind.Named("q")}, amqpjms.NewText(privateBody))
 		require.ErrorIs(t, err, row.want)
-		require.NotErrorIs(t, err, ErrOutcomeUnknown)
+		require.NotErrorIs(t, err, amqpjms.ErrOutcomeUnknown)
 		require.NotContains(t, fmt.Sprint(err), privateBody)
-		require.Equal(t, err != nil, stamp == Stamp{})
+		require.Equal(t, err != nil, stamp == amqpjms.Stamp{})
 		require.Equal(t, 1, g.frames("transfer", ""))
 	})
 }
@@ -65,8 +66,8 @@ func TestClientSendNeverRepeats(t *testing.T) {
 		g.broker.NeverSettles = true
 		g.dial()
 		time.AfterFunc(time.Second, func() { fault(g.broker) })
-		stamp, err := g.Send(g.within(time.Minute), toQueue("q"), NewText("1"))
-		requireFate(t, err, ErrOutcomeUnknown)
+		stamp, err := g.Send(g.within(time.Minute), toQueue("q"), amqpjms.NewText("1"))
+		requireFate(t, err, amqpjms.ErrOutcomeUnknown)
 		time.Sleep(time.Minute)
 		require.Len(t, g.stored("q"), 1)
 		require.Equal(t, stamp.MessageID, must(viewAsReceived(g.stored("q")[0]).MessageID()))
@@ -75,23 +76,23 @@ func TestClientSendNeverRepeats(t *testing.T) {
 
 func TestClientSendRefuses(t *testing.T) {
 	type row struct {
-		p Producer
-		m *Message
+		p amqpjms.Producer
+		m *amqpjms.Message
 	}
 	withRigs(t, map[string]row{
 		"nil message":       {toQueue("q"), nil},
-		"invalid text":      {toQueue("q"), NewText("\xff")},
-		"part of a body":    {toQueue("q"), &Message{More: 1}},
-		"no destination":    {Producer{}, NewText("")},
-		"no name":           {toQueue(""), NewText("")},
-		"name over a frame": {toQueue(strings.Repeat("q", 70_000)), NewText("")},
+		"invalid text":      {toQueue("q"), amqpjms.NewText("\xff")},
+		"part of a body":    {toQueue("q"), &amqpjms.Message{More: 1}},
+		"no destination":    {amqpjms.Producer{}, amqpjms.NewText("")},
+		"no name":           {toQueue(""), amqpjms.NewText("")},
+		"name over a frame": {toQueue(strings.Repeat("q", 70_000)), amqpjms.NewText("")},
 	}, func(t *testing.T, g *rig, row row) {
 		g.dial()
 		_, err := g.Send(t.Context(), row.p, row.m)
-		requireFate(t, err, ErrNotSent)
-		require.ErrorAs(t, err, new(*ValueError))
+		requireFate(t, err, amqpjms.ErrNotSent)
+		require.ErrorAs(t, err, new(*amqpjms.ValueError))
 		_, err = g.Request(t.Context(), row.p, row.m)
-		requireFate(t, err, ErrNotSent)
+		requireFate(t, err, amqpjms.ErrNotSent)
 		require.Zero(t, g.frames("transfer", ""))
 		require.True(t, g.Connected())
 	})
@@ -102,7 +103,7 @@ func TestClientSendWaitsForConnection(t *testing.T) {
 		g.dial()
 		g.crash()
 		err := g.sendText("q", "1")
-		requireFate(t, err, ErrNotSent)
+		requireFate(t, err, amqpjms.ErrNotSent)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		require.ErrorContains(t, err, "broker is down")
 		time.AfterFunc(10*time.Second, func() { g.down.Store(false) })

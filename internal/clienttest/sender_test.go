@@ -1,9 +1,10 @@
-package amqpjms
+package clienttest
 
 import (
 	"testing"
 	"time"
 
+	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/stretchr/testify/require"
 )
@@ -19,7 +20,7 @@ func TestClientDestinationStallsNoOther(t *testing.T) {
 		require.NoError(t, g.sendText("good", "2"))
 		require.Zero(t, time.Since(start))
 		require.Error(t, <-sent)
-		requireFate(t, g.sendText("bad", "3"), ErrNotSent)
+		requireFate(t, g.sendText("bad", "3"), amqpjms.ErrNotSent)
 		require.NoError(t, g.sendText("good", "4"))
 		require.Equal(t, 1, g.frames("open", ""))
 	})
@@ -29,8 +30,8 @@ func TestClientCanceledSendHarmsNoOther(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.answer("q", amqptest.Answer{Blocked: true})
 		g.dial()
-		requireFate(t, g.sendText("q", "late"), ErrOutcomeUnknown)
-		requireFate(t, g.sendText("q", "never"), ErrNotSent)
+		requireFate(t, g.sendText("q", "late"), amqpjms.ErrOutcomeUnknown)
+		requireFate(t, g.sendText("q", "never"), amqpjms.ErrNotSent)
 		sent := inBackground(func() error { return g.sendText("q", "patient") })
 		g.broker.Unblock("q")
 		require.NoError(t, <-sent)
