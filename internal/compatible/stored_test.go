@@ -1,4 +1,4 @@
-package amqpjms_test
+package compatible
 
 import (
 	"bytes"
@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The files in testdata/stored hold the result of newStored as release 4e56a4a encoded it: whole in
+// The files of 4e56a4a in storedDir hold the result of newStored as that release encoded it: whole in
 // JSON and XML, and its field Plain in gob, which refuses an Opt. Never write them again.
 type storedSettings struct {
 	Producer amqpjms.Producer
@@ -76,7 +76,7 @@ func newStored(t *testing.T) (s storedSettings) {
 
 func TestStoredByEarlierRelease(t *testing.T) {
 	file := func(format string) []byte {
-		b, err := os.ReadFile("testdata/stored/4e56a4a." + format)
+		b, err := os.ReadFile(storedDir + "4e56a4a." + format)
 		require.NoError(t, err)
 		return b
 	}
