@@ -28,7 +28,7 @@ import (
 
 // A fixtureSet is one directory of testdata.
 type fixtureSet struct {
-	name string // as in docs/deviations.md
+	name string // as in testdata/deviations.txt
 	dir  string
 	keys []golden.Key
 	view func(t *testing.T, c golden.Case) view
@@ -614,37 +614,38 @@ func groupDeviations(t *testing.T) map[string][]string {
 	return names
 }
 
-// docs/deviations.md lists exactly the deviations of the fixtures.
+// docs/deviations.md explains exactly the deviations of the fixtures, and testdata/deviations.txt
+// lists their cases.
 func TestDeviations(t *testing.T) {
-	const file = "docs/deviations.md"
-	data, err := os.ReadFile(file)
+	cases := deviationCases(t)
+	slugs := slices.Sorted(maps.Keys(cases))
+
+	page, err := os.ReadFile("docs/deviations.md")
 	require.NoError(t, err)
-	want := deviationCases(t)
-	listed := map[string]bool{}
-	for line := range strings.Lines(string(data)) {
+	var explained []string
+	for line := range strings.Lines(string(page)) {
 		if !strings.HasPrefix(line, "|") || strings.HasPrefix(line, "|---") || strings.HasPrefix(line, "| slug |") {
 			continue
 		}
 		cells := strings.Split(strings.TrimSpace(line), "|")
-		require.Len(t, cells, 5, "%s: row without three cells: %s", file, line)
-		slug, text, cases := strings.TrimSpace(cells[1]), strings.TrimSpace(cells[2]), strings.TrimSpace(cells[3])
-		switch {
-		case listed[slug]:
-			t.Errorf("%s: duplicate row for %s", file, slug)
-		case text == "":
-			t.Errorf("%s: %s: missing reason", file, slug)
-		case want[slug] == "":
-			t.Errorf("%s: %s: unused deviation", file, slug)
-		case want[slug] != cases:
-			t.Errorf("%s: %s: wrong cases, want\n%s", file, slug, want[slug])
-		}
-		listed[slug] = true
+		require.Len(t, cells, 4, "docs/deviations.md: row without two cells: %s", line)
+		require.NotEmpty(t, strings.TrimSpace(cells[2]), "docs/deviations.md: row without a reason: %s", line)
+		explained = append(explained, strings.TrimSpace(cells[1]))
 	}
-	for _, slug := range slices.Sorted(maps.Keys(want)) {
-		if !listed[slug] {
-			t.Errorf("%s: missing row for %s (%s)", file, slug, want[slug])
+	require.ElementsMatch(t, slugs, explained, "the fixtures (A) and docs/deviations.md (B)")
+
+	list, err := os.ReadFile("testdata/deviations.txt")
+	require.NoError(t, err)
+	var want, listed []string
+	for _, slug := range slugs {
+		want = append(want, slug+" "+cases[slug])
+	}
+	for line := range strings.Lines(string(list)) {
+		if !strings.HasPrefix(line, "#") {
+			listed = append(listed, strings.TrimSpace(line))
 		}
 	}
+	require.Equal(t, want, listed, "testdata/deviations.txt, sorted by slug")
 }
 
 // headerView adds what JMS reads in a header.
