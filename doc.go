@@ -40,6 +40,6 @@
 // # Memory and concurrency
 //
 // Returned bytes alias the input only if the method says so, and are clipped. Values are safe for
-// concurrent use, a [RawMessage] while it is not parsed again, and a [View] while its message does not
-// change. A [Groups] is not.
+// concurrent use, except for a [Groups]. While other goroutines read them, do not parse into a
+// [RawMessage] again or change the message behind a [View].
 package amqpjms

@@ -5,6 +5,8 @@ package amqpjms_test
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -20,6 +22,24 @@ import (
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 )
+
+// A Producer adds to a message what a JMS client would, and a View reads it as a JMS application does.
+func Example() {
+	m := &amqp.Message{Value: "3 apples", Properties: &amqp.MessageProperties{CorrelationID: uint64(42)}}
+	orders := amqpjms.Producer{Peer: amqpjms.ActiveMQ(), Destination: amqpjms.Queue.Named("orders")}
+	if _, err := orders.Prepare(m, time.Now()); err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println("AMQP:", *m.Properties.To, "durable", m.Header.Durable, "priority", m.Header.Priority)
+
+	view := amqpjms.Consumer{Peer: orders.Peer}.View(m, time.Now())
+	kind, _ := view.Kind() // a getter fails only if its own field is malformed
+	id, _ := view.CorrelationID()
+	fmt.Println("JMS:", kind, id.JMSCorrelationID())
+	// Output:
+	// AMQP: queue://orders durable true priority 4
+	// JMS: TextMessage ID:AMQP_ULONG:42
+}
 
 // A Go service sends a JMS application a reminder that is delivered tomorrow.
 func ExampleProducer() {
@@ -403,6 +423,26 @@ func ExampleClient_Consume_unitTest() {
 	// Output:
 	// 3 false
 	// 0 true
+}
+
+// A private authority has signed the certificate of this broker.
+func ExampleDial_tls() {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	authority, err := os.ReadFile("ca.pem")
+	if err != nil {
+		log.Fatal(err)
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(authority) {
+		log.Fatal("ca.pem has no certificate")
+	}
+	options := &amqpjms.ClientOptions{Conn: amqp.ConnOptions{TLSConfig: &tls.Config{RootCAs: roots}}}
+	client, err := amqpjms.Dial(ctx, "amqps://localhost:5671", options)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(context.Background())
 }
 
 // The broker holds this message for an hour. If it cannot, Send returns an error.
