@@ -80,8 +80,9 @@ lint: staticcheck
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.9.0 ./...
 	@echo "govulncheck: passed"
 
-# Separate runs, so that each has both sides of a comparison.
-benchmarks = for i in $$(seq $(COUNTS)); do $(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 100ms -vet off . || exit; done
+# Separate runs, so that each has both sides of a comparison. The root has the few benchmarks that
+# need private names or the fixtures of its tests.
+benchmarks = for i in $$(seq $(COUNTS)); do $(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 100ms -vet off ./internal/bench . || exit; done
 benchtable = $(GO) run ./internal/cmd/benchtable -counts $(COUNTS)
 
 bench:
@@ -89,7 +90,7 @@ bench:
 
 # The test writes the inputs for both sides.
 inputs = inputs=$$(mktemp) && trap 'rm -f "$$inputs"' EXIT && \
-	BENCH_INPUTS="$$inputs" $(GO) test -count=1 -run '^TestPeerInputs$$' -vet off .
+	BENCH_INPUTS="$$inputs" $(GO) test -count=1 -run '^TestPeerInputs$$' -vet off ./internal/bench
 peers  = java -cp 'internal/bench/java/target/classes:internal/bench/java/target/lib/*' bench.Main \
 	"$$inputs" testdata/broker-j-groups
 

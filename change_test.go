@@ -11,6 +11,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 	"github.com/google/uuid"
+	"github.com/amqpjms/amqpjms/internal/bench"
 	"github.com/amqpjms/amqpjms/internal/golden"
 	"github.com/stretchr/testify/require"
 )
@@ -305,7 +306,7 @@ func TestChangeErrors(t *testing.T) {
 }
 
 func TestChangeAllocs(t *testing.T) {
-	_, b := typicalMessage(t, 256)
+	_, b := bench.TypicalMessage(t, 256)
 	var m RawMessage
 	require.NoError(t, m.Parse(b))
 	dst := make([]byte, 0, 2*len(b))

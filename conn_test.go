@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/bench"
 	"github.com/stretchr/testify/require"
 )
 
@@ -663,7 +664,7 @@ func BenchmarkConn(b *testing.B) {
 	for _, c := range []struct{ name, payload string }{{"map 1 KB", mapped}, {"text 1 KB", text}, {"data 64 KB", data}} {
 		one := unhexed(b, marks().Replace(frame(b, 0, oneFrame, c.payload)))
 		for _, lib := range []string{"bare", "amqpjms"} {
-			measure(b, "Conn/"+strings.ReplaceAll(c.name, " ", "-"), lib, func(b *testing.B) {
+			bench.Measure(b, "Conn/"+strings.ReplaceAll(c.name, " ", "-"), lib, func(b *testing.B) {
 				b.SetBytes(int64(len(one)))
 				l, err := net.Listen("tcp", "127.0.0.1:0")
 				require.NoError(b, err)
@@ -698,7 +699,7 @@ func BenchmarkConnRewrite(b *testing.B) {
 		{"map-1-KB", fmt.Sprintf("00 53 77 d1 %08x %08x %s", 4+size, 80, items)},
 		{"data-64-KB", "00 53 75 b0 00010000" + strings.Repeat("73", 65536)},
 	} {
-		measure(b, "ConnRewrite/"+c.name, "amqpjms", func(b *testing.B) {
+		bench.Measure(b, "ConnRewrite/"+c.name, "amqpjms", func(b *testing.B) {
 			frame := unhexed(b, marks().Replace(frame1(b, 0, oneFrame+c.payload)))
 			b.SetBytes(int64(len(frame)))
 			conn := new(CharRewriter).Wrap(filledConn{})

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/bench"
 	"github.com/amqpjms/amqpjms/internal/wire"
 	"github.com/stretchr/testify/require"
 )
@@ -884,7 +885,7 @@ func compareRead(t *testing.T, got int64, err error, decodes bool, view func() (
 }
 
 func TestDeliveryAllocs(t *testing.T) {
-	m, b := typicalMessage(t, 256)
+	m, b := bench.TypicalMessage(t, 256)
 	p := Producer{Peer: Artemis(), Destination: Destination{Kind: Queue, Name: "orders"}, Priority: Some[uint8](7), TimeToLive: time.Hour, DeliveryDelay: time.Second}
 	now, id := sentAt(), NewID()
 	s, err := p.Stamp(now, id)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/bench"
 )
 
 // BenchmarkEditor builds and marshals a message with an Editor, and the same one as a literal.
@@ -52,11 +53,11 @@ func BenchmarkEditor(b *testing.B) {
 		return m, nil
 	}
 	marshalling := func(build func() (*amqp.Message, error)) func(*testing.B) {
-		requireAlike(b, build, literal)
-		return calling(func() error { _, err := must(build()).MarshalBinary(); return err })
+		bench.RequireAlike(b, build, literal)
+		return bench.Calling(func() error { _, err := must(build()).MarshalBinary(); return err })
 	}
-	besideGoAMQP(b, "Editor, Apply and MarshalBinary/SetProperties", marshalling(together), marshalling(literal))
-	measure(b, "Editor, Apply and MarshalBinary/SetProperties", "plain-copy", marshalling(plainCopy))
-	besideGoAMQP(b, "Editor, Apply and MarshalBinary/SetProperty", marshalling(singly), marshalling(literal))
-	measure(b, "Editor, Apply and MarshalBinary/SetProperty", "plain-copy", marshalling(plainCopy))
+	bench.BesideGoAMQP(b, "Editor, Apply and MarshalBinary/SetProperties", marshalling(together), marshalling(literal))
+	bench.Measure(b, "Editor, Apply and MarshalBinary/SetProperties", "plain-copy", marshalling(plainCopy))
+	bench.BesideGoAMQP(b, "Editor, Apply and MarshalBinary/SetProperty", marshalling(singly), marshalling(literal))
+	bench.Measure(b, "Editor, Apply and MarshalBinary/SetProperty", "plain-copy", marshalling(plainCopy))
 }

@@ -2557,3 +2557,11 @@ func TestGroupArgumentsTakeAValue(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, a.Shared)
 }
+
+func groupNames(n int) []GroupKey {
+	keys := make([]GroupKey, n)
+	for i := range keys {
+		keys[i] = GroupKey{kind: wire.String, text: fmt.Sprintf("group-%07d", i)}
+	}
+	return keys
+}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/bench"
 	"github.com/amqpjms/amqpjms/internal/golden"
 	"github.com/stretchr/testify/require"
 )
@@ -335,7 +336,7 @@ func raceAllocs() float64 {
 }
 
 func TestHeaderAllocs(t *testing.T) {
-	_, wire := typicalMessage(t, 256)
+	_, wire := bench.TypicalMessage(t, 256)
 	var m RawMessage
 	require.NoError(t, m.Parse(wire))
 	// If the buffer for the longest header is one byte too small, append allocates again.

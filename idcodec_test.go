@@ -17,6 +17,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 	"github.com/google/uuid"
+	"github.com/amqpjms/amqpjms/internal/bench"
 	"github.com/amqpjms/amqpjms/internal/golden"
 	"github.com/stretchr/testify/require"
 )
@@ -672,31 +673,32 @@ func TestHexDigits(t *testing.T) {
 
 func TestIDAllocs(t *testing.T) {
 	dst := make([]byte, 0, 256)
-	for _, row := range kindsOfIDs(t) {
+	for _, row := range bench.IDs() {
+		id := must(ParseID(row.JMS))
 		parse, value := 0.0, 1.0
-		switch row.name {
+		switch row.Name {
 		case "binary":
 			value = 2
 		case "long binary":
 			parse, value = 1, 2
 		}
-		v := row.id.Value()
-		_, wire := propertiesWith(t, row.id)
-		raw := RawValue(row.id.AppendTo(nil))
+		v := id.Value()
+		wire := must((&amqp.Message{Properties: &amqp.MessageProperties{MessageID: v}}).MarshalBinary())
+		raw := RawValue(id.AppendTo(nil))
 		var m RawMessage
 		require.NoError(t, m.Parse(wire))
-		allocs(t, parse, row.name+": ParseID", func() { _, _ = ParseID(row.jms) })
-		allocs(t, 0, row.name+": RawMessage.AppendMessageID", func() { _, _ = m.AppendMessageID(dst) })
-		allocs(t, 0, row.name+": RawMessage.AppendCorrelationID", func() { _, _ = m.AppendCorrelationID(dst) })
-		allocs(t, 0, row.name+": AppendMessageID", func() { _ = row.id.AppendMessageID(dst) })
-		allocs(t, 0, row.name+": AppendCorrelationID", func() { _ = row.id.AppendCorrelationID(dst) })
-		allocs(t, 0, row.name+": AppendTo", func() { _ = row.id.AppendTo(dst) })
-		allocs(t, 1, row.name+": MessageID", func() { _ = row.id.JMSMessageID() })
-		allocs(t, 1, row.name+": CorrelationID", func() { _ = row.id.JMSCorrelationID() })
-		allocs(t, 1, row.name+": RawMessage.MessageID", func() { _, _ = m.MessageID() })
-		allocs(t, 1, row.name+": RawValue.ID", func() { _, _ = raw.ID() })
-		allocs(t, 1, row.name+": IDFrom", func() { _, _ = IDFrom(v) })
-		allocs(t, value, row.name+": Value", func() { sink = row.id.Value() })
+		allocs(t, parse, row.Name+": ParseID", func() { _, _ = ParseID(row.JMS) })
+		allocs(t, 0, row.Name+": RawMessage.AppendMessageID", func() { _, _ = m.AppendMessageID(dst) })
+		allocs(t, 0, row.Name+": RawMessage.AppendCorrelationID", func() { _, _ = m.AppendCorrelationID(dst) })
+		allocs(t, 0, row.Name+": AppendMessageID", func() { _ = id.AppendMessageID(dst) })
+		allocs(t, 0, row.Name+": AppendCorrelationID", func() { _ = id.AppendCorrelationID(dst) })
+		allocs(t, 0, row.Name+": AppendTo", func() { _ = id.AppendTo(dst) })
+		allocs(t, 1, row.Name+": MessageID", func() { _ = id.JMSMessageID() })
+		allocs(t, 1, row.Name+": CorrelationID", func() { _ = id.JMSCorrelationID() })
+		allocs(t, 1, row.Name+": RawMessage.MessageID", func() { _, _ = m.MessageID() })
+		allocs(t, 1, row.Name+": RawValue.ID", func() { _, _ = raw.ID() })
+		allocs(t, 1, row.Name+": IDFrom", func() { _, _ = IDFrom(v) })
+		allocs(t, value, row.Name+": Value", func() { sink = id.Value() })
 	}
 	binary, err := IDFrom(make([]byte, 1000))
 	require.NoError(t, err)
@@ -844,3 +846,5 @@ func TestBinaryIDsOfEveryLength(t *testing.T) {
 	}
 	require.Len(t, distinct, 300, "zeros of different lengths")
 }
+
+var sink any // keeps results alive

@@ -14,6 +14,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 	"github.com/google/uuid"
+	"github.com/amqpjms/amqpjms/internal/bench"
 	"github.com/amqpjms/amqpjms/internal/golden"
 	"github.com/amqpjms/amqpjms/internal/wire"
 	"github.com/stretchr/testify/require"
@@ -255,8 +256,8 @@ func TestEditorErrors(t *testing.T) {
 		{func(m *amqp.Message) error { return w.RemoveProperty(m, "JMS_AMQP_TYPED_ENCODING") },
 			`JMS_AMQP_TYPED_ENCODING nil: cannot be set or removed: SetObject and SetJavaObject decide`},
 	} {
-		m, _ := typicalMessage(t, 3)
-		was, _ := typicalMessage(t, 3)
+		m, _ := bench.TypicalMessage(t, 3)
+		was, _ := bench.TypicalMessage(t, 3)
 		wantValueError(t, row.set(m), "amqpjms: "+row.err)
 		require.Equal(t, was, m, row.err)
 	}

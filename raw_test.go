@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/bench"
 	"github.com/amqpjms/amqpjms/internal/golden"
 	"github.com/amqpjms/amqpjms/internal/wire"
 	"github.com/stretchr/testify/assert"
@@ -232,7 +233,7 @@ func TestPropertyBeyondTheList(t *testing.T) {
 
 // Appending to a result does not write into the message.
 func TestClipped(t *testing.T) {
-	_, wire := typicalMessage(t, 16)
+	_, wire := bench.TypicalMessage(t, 16)
 	before := bytes.Clone(wire)
 	var m RawMessage
 	require.NoError(t, m.Parse(wire))
@@ -261,7 +262,7 @@ func TestClipped(t *testing.T) {
 
 // Concurrent reads of a RawMessage, and of shared headers and ids.
 func TestConcurrentReads(t *testing.T) {
-	_, wire := typicalMessage(t, 16)
+	_, wire := bench.TypicalMessage(t, 16)
 	var m RawMessage
 	require.NoError(t, m.Parse(wire))
 	want, err := m.MessageID()

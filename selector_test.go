@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/bench"
 	"github.com/amqpjms/amqpjms/internal/golden"
 	"github.com/stretchr/testify/require"
 )
@@ -273,47 +274,18 @@ func spelledIDs(t testing.TB) *RawMessage {
 	return parseRaw(t, encoded)
 }
 
-// typicalSelectors has typical selectors, and whether they match selectedMessage.
-var typicalSelectors = []struct {
-	name, text string
-	selects    bool
-}{
-	{"three conditions", "JMSType = 'car' AND color = 'blue' AND weight > 2500", true},
-	{"one property", "color = 'red'", false},
-	{"IN", "Country IN ('UK', 'US', 'France')", true},
-	{"BETWEEN, arithmetic", "age BETWEEN 15 AND 19 OR price * quantity > 1000.0", true},
-	{"LIKE", "name LIKE 'order-%' AND region IS NOT NULL", true},
-}
-
-func selectedMessage(t testing.TB) []byte {
-	t.Helper()
-	subject := "car"
-	m := amqp.Message{
-		Header:     &amqp.MessageHeader{Durable: true, Priority: 4},
-		Properties: &amqp.MessageProperties{MessageID: "ID:0f1e2d3c-4b5a-6978-8796-a5b4c3d2e1f0:1", Subject: &subject},
-		Value:      "body",
-	}
-	encoded, err := m.MarshalBinary()
-	require.NoError(t, err)
-	c := Change{ApplicationProperties: []Entry{{"color", "blue"}, {"Country", "France"}, {"age", int32(44)}, {"price", 123.0},
-		{"quantity", int32(12)}, {"name", "order-4711"}, {"region", "EMEA"}, {"weight", int64(2600)}}}
-	encoded, err = c.AppendTo(nil, parseRaw(t, encoded))
-	require.NoError(t, err)
-	return encoded
-}
-
 // Selecting encoded messages does not allocate.
 func TestSelectorAllocates(t *testing.T) {
-	typical, withID := parseRaw(t, selectedMessage(t)), spelledIDs(t)
+	typical, withID := parseRaw(t, bench.SelectedMessage(t)), spelledIDs(t)
 	texts := []string{
 		"JMSDeliveryMode = 'PERSISTENT' OR JMSPriority > 8 OR JMSTimestamp > 1 OR JMSXGroupID = 'x' OR JMSXGroupSeq = 1 OR JMSXUserID = 'x' OR JMSXDeliveryCount > 5",
 		"JMS_AMQP_CONTENT_TYPE = 'x' OR JMS_AMQP_CONTENT_ENCODING = 'x' OR JMS_AMQP_REPLY_TO_GROUP_ID = 'x' OR JMS_AMQP_TTL = 1 OR missing = 1",
 		"JMSMessageID LIKE 'ID:AMQP_NO_PREFIX:order%' AND JMSCorrelationID IS NOT NULL",
 		"a = 1 OR b = 1 OR c = 1 OR d = 1 OR e = 1 OR f = 1 OR g = 1 OR h = 1 OR i = 1 OR j = 1 OR k = 1",
 	}
-	for _, row := range typicalSelectors {
-		texts = append(texts, row.text)
-		require.Equal(t, row.selects, parseSelector(t, row.text).Matches(Consumer{}.ViewRaw(typical, time.Time{})), row.text)
+	for _, row := range bench.Selectors() {
+		texts = append(texts, row.Text)
+		require.Equal(t, row.Selects, parseSelector(t, row.Text).Matches(Consumer{}.ViewRaw(typical, time.Time{})), row.Text)
 	}
 	for _, text := range texts {
 		s := parseSelector(t, text)

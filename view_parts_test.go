@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/bench"
 	"github.com/amqpjms/amqpjms/internal/golden"
 	"github.com/amqpjms/amqpjms/internal/testsize"
 	"github.com/amqpjms/amqpjms/internal/wire"
@@ -267,7 +268,7 @@ func TestViewsAndPartsAgree(t *testing.T) {
 func TestPartsOfDamagedBytes(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(3, 4))
-	_, whole := typicalMessage(t, 4)
+	_, whole := bench.TypicalMessage(t, 4)
 	for range testsize.Pick(500, 200_000) {
 		b := slices.Clone(whole)
 		b[r.IntN(len(b))] = byte(r.Uint32())
@@ -300,7 +301,7 @@ func TestPartsErrors(t *testing.T) {
 }
 
 func TestPartsAllocs(t *testing.T) {
-	_, b := typicalMessage(t, 1<<16)
+	_, b := bench.TypicalMessage(t, 1<<16)
 	raw := parseRaw(t, b)
 	// The text before the body, the lists of properties and of data, and one string in an Entry.
 	allocs(t, 4, "Parts", func() { _, _, _ = Consumer{}.ViewRaw(raw, sentAt()).Parts() })
@@ -415,9 +416,4 @@ func TestPartsWithOnlyThePeersProperty(t *testing.T) {
 	_, m, err := Consumer{Peer: peer}.ViewRaw(parseRaw(t, must(Editor{}.Append(nil, s, NewText("x")))), sentAt()).Parts()
 	require.NoError(t, err)
 	require.Nil(t, m.Properties)
-}
-
-func TestAppendToNilAllocatesOnce(t *testing.T) {
-	write := typicalWriter()
-	require.EqualValues(t, 1, testing.AllocsPerRun(10, func() { must(write(nil)) }))
 }

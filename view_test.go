@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/bench"
 	"github.com/amqpjms/amqpjms/internal/golden"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -637,4 +638,48 @@ func TestViewFollowsItsMessage(t *testing.T) {
 			next(raw, b)
 		}
 	}
+}
+
+// BenchmarkView reads every header field of a decoded message, without formatting ids. Compare it
+// with the time to decode the message.
+func BenchmarkView(b *testing.B) {
+	encoded := everyField(b)
+	bench.Measure(b, "every JMS field", "amqpjms", func(b *testing.B) {
+		var m amqp.Message
+		require.NoError(b, m.UnmarshalBinary(encoded))
+		r := Consumer{Peer: Artemis(), Destination: Destination{Kind: Queue, Name: "orders"}}
+		received := sentAt()
+		for b.Loop() {
+			readFields(b, r.View(&m, received))
+		}
+	})
+	bench.Measure(b, "every JMS field", "amqpjms-bytes", func(b *testing.B) {
+		var m RawMessage
+		r := Consumer{Peer: Artemis(), Destination: Destination{Kind: Queue, Name: "orders"}}
+		received := sentAt()
+		for b.Loop() {
+			if err := m.Parse(encoded); err != nil {
+				b.Fatal(err)
+			}
+			readFields(b, r.ViewRaw(&m, received))
+		}
+	})
+	bench.Measure(b, "every JMS field", "decoding", bench.Decoding(encoded))
+}
+
+func readFields(b *testing.B, v View) {
+	_, err1 := v.MessageID()
+	_, err2 := v.CorrelationID()
+	_, err3 := v.Destination()
+	_, err4 := v.ReplyTo()
+	_, err5 := v.DeliveryTime()
+	_, err6 := v.Expiration()
+	_, err7 := v.UserID()
+	_, err8 := v.AnnotatedKind()
+	if err1 != nil || err2 != nil || err3 != nil || err4 != nil || err5 != nil || err6 != nil || err7 != nil || err8 != nil {
+		b.Fatal(err1, err2, err3, err4, err5, err6, err7, err8)
+	}
+	_, _, _, _ = v.DeliveryMode(), v.Priority(), v.Redelivered(), v.DeliveryCount()
+	_, _, _, _, _ = must(v.Timestamp()), must(v.Type()), must(v.GroupID()), must(v.GroupSeq()), must(v.ReplyToGroupID())
+	_, _, _ = must(v.ContentType()), must(v.ContentEncoding()), must(v.Kind())
 }

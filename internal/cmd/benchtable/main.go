@@ -1,6 +1,6 @@
 // Command benchtable prints a table of benchmarks. It is the output of make bench.
 //
-//	go test -run '^$' -bench . | benchtable [-counts N] [-peers NAME,NAME]
+//	go test -run '^$' -bench . ./internal/bench . | benchtable [-counts N] [-peers NAME,NAME]
 //
 // It reads the output of one or more runs of go test. A benchmark is named
 // BenchmarkGROUP/OPERATION/lib=NAME: amqpjms is this module, go-amqp, qpid-jms, proton-j, broker-j,
