@@ -3,10 +3,12 @@ package amqpjms
 import (
 	"cmp"
 	"encoding/binary"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +17,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/golden"
+	"github.com/amqpjms/amqpjms/internal/testsize"
 	"github.com/amqpjms/amqpjms/internal/wire"
 	"github.com/stretchr/testify/require"
 )
@@ -509,4 +512,367 @@ func messageOfView(v View) (m Message, err error) {
 		}
 	}
 	return m, nil
+}
+
+// appended returns a message that Append writes, decoded by go-amqp.
+func appended(t *testing.T, e Editor, s Stamp, m *Message) *amqp.Message {
+	t.Helper()
+	b, err := e.Append(nil, s, m)
+	require.NoError(t, err)
+	return must(unmarshal(b))
+}
+
+func TestTextAsDataByEveryWay(t *testing.T) {
+	const plain = "text/plain; charset=utf-8"
+	e, s := Editor{Peer: ServiceBus()}, Stamp{Peer: ServiceBus()}
+	for _, row := range []struct{ contentType, encoding, want string }{
+		{"", "", plain},
+		{"application/json", "", "application/json"},
+		{"application/yaml", "", "application/yaml"},
+		{"text/plain; charset=utf-16", "", plain},
+		{plain, "gzip", plain},
+		{"", "iso-8859-1", plain},
+	} {
+		m := Message{Body: Body{Value: "ü", ContentType: row.contentType, ContentEncoding: row.encoding}}
+		var set, applied amqp.Message
+		e.SetBody(&set, m.Body)
+		Editor{}.SetBody(&applied, m.Body)
+		require.NoError(t, s.Apply(&applied))
+		for way, got := range map[string]*amqp.Message{
+			"SetBody": &set, "Apply": &applied,
+			"Append, Editor's peer": appended(t, e, Stamp{}, &m), "Append, stamp's peer": appended(t, Editor{}, s, &m),
+		} {
+			require.Equal(t, Body{Annotation: int8(5), ContentType: row.want, Data: [][]byte{{0xc3, 0xbc}}}, bodyOf(got), "%s %v", way, row)
+		}
+	}
+	require.Equal(t, "x", appended(t, e, s, &Message{Body: must(ObjectBody("x"))}).Value, "an object is not text")
+	_, err := e.Append(nil, s, NewText("\xff"))
+	require.ErrorContains(t, err, "not valid UTF-8")
+
+	m, dst := NewText("a"), make([]byte, 0, 256)
+	m.More = 1
+	require.Equal(t, "ab", string(must(unmarshal(append(must(e.Append(dst, s, m)), 'b'))).GetData()))
+	require.Zero(t, testing.AllocsPerRun(10, func() { must(e.Append(dst, s, m)) }))
+}
+
+func TestSendsRefuseAlike(t *testing.T) {
+	for _, row := range []struct {
+		s   Stamp
+		b   Body
+		err string
+	}{
+		{Stamp{}, Body{Data: [][]byte{{1}}, Value: "a"}, "body mixed sections: want one of Data, Sequences and Value"},
+		{Stamp{Peer: ServiceBus()}, Body{Sequences: [][]any{{}}, Value: "a"}, "body mixed sections: want one of Data, Sequences and Value"},
+		{Stamp{}, Body{ContentEncoding: "ü"}, `content-encoding "ü": not ASCII`},
+		{Stamp{UserID: "\xff"}, Body{}, `user id "\xff": not valid UTF-8`},
+		{Stamp{Address: "\xff"}, Body{}, `to "\xff": not valid UTF-8`},
+	} {
+		_, err := Editor{}.Append(nil, row.s, &Message{Body: row.b})
+		wantValueError(t, err, "amqpjms: "+row.err)
+		var m amqp.Message
+		Editor{}.SetBody(&m, row.b)
+		before := m
+		wantValueError(t, row.s.Apply(&m), "amqpjms: "+row.err)
+		require.Equal(t, before, m)
+	}
+}
+
+func TestAppendLeavesOutAbsentValues(t *testing.T) {
+	s := must(Producer{Peer: Artemis(), DeliveryDelay: time.Second}.Stamp(sentAt(), ID{}))
+	m := appended(t, Editor{}, s, &Message{Properties: []Entry{
+		{"a", Value{}}, {"a", true}, {"b", RawValue(nil)}, {"AMQ_SCHEDULED_DELAY", Value{}},
+		{"scheduledJobId", Value{}}, {"scheduledJobId", "ID:1"}, {"nil", nil}, {"null", ValueOf("", nil)},
+	}})
+	require.Equal(t, map[string]any{"a": true, "nil": nil, "null": nil}, m.ApplicationProperties)
+}
+
+func TestNoKeyIsWrittenTwice(t *testing.T) {
+	for _, before := range []int{0, 31, 32, 40} {
+		var m Message
+		for i := range before {
+			m.Properties = append(m.Properties, Entry{"p" + strconv.Itoa(i), true})
+		}
+		m.Properties = append(m.Properties, Entry{"a_HYPHEN_b", RawValue{0x41}}, Entry{"a-b", true})
+		_, err := Editor{EscapePropertyNames: true}.Append(nil, Stamp{}, &m)
+		wantValueError(t, err, `amqpjms: property "a-b": set twice`)
+	}
+	_, err := Editor{}.Append(nil, Stamp{}, &Message{Body: Body{Value: map[any]any{1: true, int64(1): true}}})
+	wantValueError(t, err, `amqpjms: key of the body long: set twice`)
+	err = Stamp{}.Apply(&amqp.Message{Annotations: amqp.Annotations{"x-a": true, amqp.Symbol("x-a"): true}})
+	wantValueError(t, err, `amqpjms: annotation "x-a": set twice`)
+}
+
+func TestAppendAnnotations(t *testing.T) {
+	m := NewText("")
+	m.Annotations = []Entry{{"x-b", "k"}, {"x-c", nil}, {"x-d", Value{}}, {"x-a", []any{true}}, {"x-e", amqp.Null{}}}
+	b := must(Editor{}.Append(nil, Stamp{}, m))
+	require.Equal(t, encoded(t, `00 53 72 c1 2e 08 a3 12 "x-opt-jms-msg-type" 51 05 a3 03 "x-b" a1 01 "k" a3 03 "x-a" c0 02 01 41 a3 03 "x-e" 40`),
+		parseRaw(t, b).MessageAnnotations)
+	require.Zero(t, testing.AllocsPerRun(10, func() { must(Editor{}.Append(b[:0], Stamp{}, m)) }))
+
+	m.Annotations = []Entry{{"x-opt-delivery-repeat", int32(2)}}
+	require.Contains(t, appended(t, Editor{}, Stamp{}, m).Annotations, "x-opt-delivery-repeat", "a new schedule")
+	m.Properties = []Entry{{"scheduledJobId", "ID:1"}}
+	require.NotContains(t, appended(t, Editor{}, Stamp{}, m).Annotations, "x-opt-delivery-repeat", "a schedule that has run")
+
+	for want, annotations := range map[string][]Entry{
+		`"ü": not ASCII`:   {{"ü", true}},
+		`"x-a": set twice`: {{"x-a", true}, {"x-a", true}},
+		`"x-a" of type complex128: not an AMQP type`:                                {{"x-a", 1i}},
+		`"x-opt-delivery-time": cannot be set directly: set Producer.DeliveryDelay`: {{"x-opt-delivery-time", int64(1)}},
+		`"x-opt-reply-type": cannot be set directly: set Message.ReplyTo`:           {{"x-opt-reply-type", "queue"}},
+	} {
+		_, err := Editor{}.Append(nil, Stamp{}, &Message{Annotations: annotations})
+		wantValueError(t, err, "amqpjms: annotation "+want)
+	}
+	for name := range (Stamp{}).Annotations() {
+		_, stamped := annotationSource(name)
+		require.True(t, stamped, name)
+	}
+}
+
+func TestForwardKeepsKindWithoutBody(t *testing.T) {
+	rows := map[string]MessageKind{}
+	for kind := range TextMessage + 1 {
+		rows[fmt.Sprintf(`00 53 72 c1 17 02 a3 12 "x-opt-jms-msg-type" 51 %02x`, int(kind))] = kind
+	}
+	for c, kind := range map[string]MessageKind{
+		"application/octet-stream": BytesMessage, "application/x-java-serialized-object": ObjectMessage, "text/plain": TextMessage, "image/png": PlainMessage,
+	} {
+		rows[fmt.Sprintf(`00 53 73 c0 %02x 07 40 40 40 40 40 40 a3 %02x %q`, len(c)+9, len(c), c)] = kind
+	}
+	for in, kind := range rows {
+		for _, to := range []Peer{{}, ServiceBus()} {
+			out := must(Forwarder{To: to}.Forward(must(unmarshal(encoded(t, in))), sentAt()))
+			require.Equal(t, kind, must(Consumer{}.ViewRaw(parseRaw(t, must(out.MarshalBinary())), sentAt()).Kind()), "%s to %v", in, to)
+			require.Equal(t, kind == BytesMessage, len(out.Data) == 1, "%s to %v: data", in, to)
+		}
+	}
+}
+
+// Parts keeps a null annotation, so a bridge could otherwise stop every consumer of a queue.
+func TestNullAnnotationIsNotSentToRabbitMQ(t *testing.T) {
+	_, m, err := Consumer{}.ViewRaw(parseRaw(t, encoded(t, `00 53 72 c1 0d 04 a3 03 "x-a" 40 a3 03 "x-b" 41`)), sentAt()).Parts()
+	require.NoError(t, err)
+	for peer, kept := range map[Peer]bool{RabbitMQ(): false, Artemis(): true} {
+		applied := &amqp.Message{Annotations: amqp.Annotations{"x-a": nil, "x-b": true}}
+		require.NoError(t, Stamp{Peer: peer}.Apply(applied))
+		for way, b := range map[string][]byte{
+			"stamp":  must(Editor{}.Append(nil, Stamp{Peer: peer}, &m)),
+			"editor": must(Editor{Peer: peer}.Append(nil, Stamp{}, &m)),
+			"Apply":  must(applied.MarshalBinary()),
+		} {
+			v := Consumer{}.ViewRaw(parseRaw(t, b), sentAt())
+			require.Equal(t, kept, v.Annotation("x-a").Exists(), "%s, %s", peer.Product, way)
+			require.True(t, v.Annotation("x-b").Exists(), "%s, %s", peer.Product, way)
+		}
+	}
+}
+
+// A sendGenerator draws producers and messages, a few of them invalid. It stays within what go-amqp
+// can decode and write; package goamqp lists the limits.
+type sendGenerator struct{ *rand.Rand }
+
+func drawn[T any](g sendGenerator, from ...T) T { return from[g.IntN(len(from))] }
+
+func sendPeers() []Peer {
+	return []Peer{{}, Artemis(), ActiveMQ(), BrokerJ(), RabbitMQ(), RabbitMQ3(), ServiceBus(), delaying(DelayRelative), delaying(DelayProperty)}
+}
+
+func (g sendGenerator) text() string {
+	if g.IntN(100) == 0 {
+		return "\xff"
+	}
+	return drawn(g, "", "a", "ü €", "ID:1", strings.Repeat("x", 256))
+}
+
+func (g sendGenerator) optionalText() Opt[string] { return drawn(g, Opt[string]{}, Some(g.text())) }
+
+func (g sendGenerator) scalar() any {
+	return drawn[any](g, nil, true, int8(-1), int16(300), g.Int32(), int64(2), float32(0.5), g.Float64(), g.text(), "ID:job")
+}
+
+func (g sendGenerator) destination() Destination {
+	return drawn(g, Destination{}, Destination{Kind: drawn(g, Queue, Topic, TemporaryQueue, TemporaryTopic), Name: drawn(g, "q", "a/b ü")})
+}
+
+func (g sendGenerator) producer(peer Peer) Producer {
+	p := Producer{
+		Peer: peer, Destination: g.destination(), Mode: drawn(g, ModeUnset, Persistent, NonPersistent),
+		Priority: drawn(g, Opt[uint8]{}, Some(uint8(g.IntN(10)))), TimeToLive: drawn(g, 0, time.Hour, 2000*time.Hour),
+		NoMessageID: g.IntN(4) == 0, UserID: drawn(g, "", "alice"), WireTTL: drawn(g, Opt[uint32]{}, Some[uint32](0), Some[uint32](90000)),
+	}
+	if peer.Delay.written() && g.IntN(2) == 0 {
+		p.DeliveryDelay = time.Minute
+	} else {
+		p.NoTimestamp = g.IntN(4) == 0
+	}
+	return p
+}
+
+func (g sendGenerator) message() *Message {
+	m := &Message{
+		CorrelationID: drawn(g, ID{}, ulongID(g.Uint64()), uuidID([16]byte{1}), must(IDFrom("c")), must(IDFrom([]byte{1}))),
+		ReplyTo:       g.destination(), Type: g.optionalText(), GroupID: g.optionalText(), GroupSeq: drawn(g, Opt[int32]{}, Some(int32(g.Uint32()))),
+		Body: drawn(g, Body{}, Body{Value: amqp.Null{}}, Body{Value: g.text()}, NewText(g.text()).Body, Body{Value: []byte{1, 2}}, Body{Value: g.scalar()},
+			Body{Value: map[string]any{"k": g.scalar()}}, Body{Value: Described{amqp.Symbol("d"), []any{g.scalar()}}},
+			Body{Data: [][]byte{{1}, {2}}}, BytesBody(nil), Body{Sequences: [][]any{{g.scalar()}, {}}}, Body{Data: [][]byte{{1}}, Value: g.scalar()}),
+	}
+	m.Body.Annotation = drawn[any](g, m.Body.Annotation, nil, int8(g.IntN(7)), int64(g.IntN(6)))
+	m.Body.ContentType = drawn(g, "", "", contentOctetStream, contentJavaObject, "application/json", "text/plain; charset=utf-16", "image/png")
+	m.Body.ContentEncoding = drawn(g, "", "", "", "gzip", "utf-8")
+	names := []string{"a", "b-c", propertyScheduledDelay, propertySchedulerAction}
+	for _, p := range brokerProperties {
+		names = append(names, p.name)
+	}
+	for _, name := range names {
+		if g.IntN(4) == 0 {
+			m.Properties = append(m.Properties, Entry{name, g.scalar()})
+			if strings.HasPrefix(name, "JMSX") || g.IntN(3) == 0 {
+				m.Properties[len(m.Properties)-1].Value = ValueOf(name, drawn[any](g, g.scalar(), uint8(1), []byte{1}))
+			}
+		}
+	}
+	if g.IntN(4) == 0 {
+		m.Properties = append(m.Properties, Entry{drawn(g, "JMSXGroupID", "JMS_AMQP_REPLY_TO_GROUP_ID"), g.text()})
+	}
+	for _, name := range []string{"x-opt-partition-key", "x-opt-delivery-repeat", "x-cc"} {
+		if g.IntN(3) == 0 {
+			m.Annotations = append(m.Annotations, Entry{name, drawn[any](g, g.text(), amqp.Null{}, []any{g.scalar()}, time.UnixMilli(5))})
+		}
+	}
+	return m
+}
+
+// bySetters builds m as an *amqp.Message.
+func bySetters(e Editor, m *Message) (*amqp.Message, error) {
+	out := &amqp.Message{Annotations: amqp.Annotations{}}
+	for _, a := range m.Annotations {
+		out.Annotations[a.Name] = a.Value
+	}
+	e.SetBody(out, m.Body)
+	e.SetCorrelationID(out, m.CorrelationID)
+	out.Properties = propertiesOf(out)
+	out.Properties.GroupID = m.GroupID.pointer() // unchecked, as a property may replace it
+	err := cmp.Or(e.SetReplyTo(out, m.ReplyTo), e.SetType(out, m.Type))
+	if seq, ok := m.GroupSeq.Get(); ok {
+		err = cmp.Or(err, e.SetProperty(out, "JMSXGroupSeq", seq))
+	}
+	for _, p := range m.Properties {
+		if v, received := p.Value.(Value); received {
+			out.ApplicationProperties = edited(out.ApplicationProperties, 1, func(own map[string]any) { own[p.Name] = must(v.Raw()) })
+		} else {
+			err = cmp.Or(err, e.SetProperty(out, p.Name, p.Value))
+		}
+	}
+	return out, err
+}
+
+// eachSend calls compare with generated sends to every peer. compare reports whether the message was
+// accepted, as most must be.
+func eachSend(t *testing.T, compare func(t *testing.T, g sendGenerator, e Editor, p Producer, m *Message) bool) {
+	peers := sendPeers()
+	n, accepted := testsize.Pick(900, 27000), 0
+	for seed := range n {
+		g, peer := sendGenerator{rand.New(rand.NewPCG(uint64(seed), 0))}, peers[seed%len(peers)]
+		e := Editor{Peer: peer, AnyPropertyName: g.IntN(2) == 0, EscapePropertyNames: g.IntN(2) == 0}
+		if !t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			if compare(t, g, e, g.producer(peer), g.message()) {
+				accepted++
+			}
+		}) {
+			return
+		}
+	}
+	require.Greater(t, accepted, n/2)
+}
+
+func TestAppendAgreesWithPrepare(t *testing.T) {
+	eachSend(t, func(t *testing.T, _ sendGenerator, e Editor, p Producer, m *Message) bool {
+		var prepared Stamp
+		want, refused := bySetters(e, m)
+		if refused == nil {
+			prepared, refused = p.Prepare(want, sentAt())
+		}
+		got, err := e.Append(nil, must(p.Stamp(sentAt(), prepared.MessageID)), m)
+		require.Equal(t, refused == nil, err == nil, "Prepare: %v; Append: %v", refused, err)
+		if err == nil {
+			requireSameMessage(t, golden.Case{}, must(want.MarshalBinary()), got)
+		}
+		return err == nil
+	})
+}
+
+func TestForwarderAppendAgreesWithForward(t *testing.T) {
+	eachSend(t, func(t *testing.T, g sendGenerator, e Editor, p Producer, m *Message) bool {
+		in, err := e.Append(nil, must(p.Stamp(sentAt(), ulongID(1))), m)
+		if err != nil {
+			return false
+		}
+		raw := parseRaw(t, in)
+		in = must(Change{ // as a broker or another client might
+			Header:                Some(raw.Header.CountDelivery(ModeUnset)),
+			DeliveryAnnotations:   []Entry{{"x-hop", g.IntN(2) == 0}},
+			Annotations:           []Entry{drawn(g, Entry{"x-other", true}, Entry{Name: AnnotationMessageKind}, Entry{AnnotationDeliveryDelay, drawn[any](g, int32(5), "soon", amqp.Null{})})},
+			ApplicationProperties: []Entry{{drawn(g, brokerProperties[:]...).name, drawn[any](g, true, "ID:job", int64(2))}},
+		}.AppendTo(nil, raw))
+		f, now := Forwarder{From: p.Peer, To: drawn(g, sendPeers()...)}, sentAt().Add(drawn(g, 0, time.Hour))
+		decoded := must(unmarshal(in))
+		out, refused := f.Forward(decoded, now)
+		got, err := f.Append(nil, in, now)
+		if refused != nil {
+			require.EqualError(t, err, refused.Error())
+			return false
+		}
+		require.NoError(t, err)
+		want := must(out.MarshalBinary())
+		if b := bodyOf(decoded); b.form() == formNone { // go-amqp decodes a null as no body, so Forward writes a new one
+			if b.Annotation != nil || b.ContentType != "" {
+				require.Equal(t, b.Kind(), must(Consumer{}.ViewRaw(parseRaw(t, want), now).Kind()))
+			}
+			want, got = withoutBody(t, want), withoutBody(t, got)
+		}
+		requireSameMessage(t, golden.Case{}, want, got)
+		return true
+	})
+}
+
+// withoutBody returns a message without its body, its kind, and the properties that depend on them.
+func withoutBody(t *testing.T, b []byte) []byte {
+	c := Change{Annotations: []Entry{{Name: AnnotationMessageKind}}, ApplicationProperties: []Entry{{Name: propertyCompressed}, {Name: propertyLargeSize}}}
+	return must(c.AppendTo(nil, parseRaw(t, b[:len(b)-len(parseRaw(t, b).Body)])))
+}
+
+func TestForwarderRemovesNullsThatEndReceivers(t *testing.T) {
+	const header, kind = "005370c0020142", "005372c11702a312782d6f70742d6a6d732d6d73672d74797065"
+	for _, row := range []struct {
+		rule     string
+		to       Peer
+		in, want string
+	}{
+		{"annotation for RabbitMQ", RabbitMQ(), "005372c10702a303782d6140" + "005377a10178", "005377a10178"},
+		{"annotation for others", Artemis(), "005372c10702a303782d6140" + "005377a10178", "005372c10702a303782d6140" + "005377a10178"},
+		{"text for Service Bus", ServiceBus(), "00537740", kind + "5105"},
+		{"bytes for Service Bus", ServiceBus(), kind + "5103" + "00537740", kind + "5103" + "005375a000"},
+		{"the footer stays", ServiceBus(), "00537740" + "005378c10702a303782d6141", kind + "5105" + "005378c10702a303782d6141"},
+		{"body for others", Artemis(), "00537740", "00537740"},
+	} {
+		t.Run(row.rule, func(t *testing.T) {
+			f, in := Forwarder{To: row.to}, must(hex.DecodeString(row.in))
+			got := must(f.Append(nil, in, sentAt()))
+			require.Equal(t, header+row.want, hex.EncodeToString(got))
+
+			m := must(unmarshal(in))
+			if m.Value == nil { // go-amqp drops the null
+				m.Value = amqp.Null{}
+			}
+			requireSameMessage(t, golden.Case{}, got, must(must(f.Forward(m, sentAt())).MarshalBinary()))
+			require.Equal(t, must(unmarshal(in)).Annotations, m.Annotations, "the original does not change")
+		})
+	}
+}
+
+func TestAppendRefusesNil(t *testing.T) {
+	_, err := Editor{}.Append(nil, Stamp{}, nil)
+	require.ErrorAs(t, err, new(*ValueError))
 }

@@ -13,10 +13,14 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/amqpjms/amqpjms/internal/bench"
+	"github.com/amqpjms/amqpjms/internal/goamqp"
+	"github.com/amqpjms/amqpjms/internal/wire"
 	"github.com/stretchr/testify/require"
 )
 
@@ -715,3 +719,193 @@ func BenchmarkConnRewrite(b *testing.B) {
 type filledConn struct{ net.Conn }
 
 func (filledConn) Read(b []byte) (int, error) { return len(b), nil }
+
+func TestLeaveClosesLinksThatAreNotDurable(t *testing.T) {
+	for kind, links := range map[DestinationKind]int{TemporaryQueue: 1, TemporaryTopic: 2} {
+		b := new(amqptest.Broker)
+		ctx, conn := connect(t, b, "")
+		o := must(Consumer{Peer: able(), Destination: Destination{Kind: kind}}.Open(ctx, conn, 1, 1))
+		require.NoError(t, o.Leave(ctx))
+		require.Equal(t, links, performatives(t, b)["detach closed"], kind)
+	}
+}
+
+func TestCancelledOpenHarmsNoOther(t *testing.T) {
+	ctx, conn := connect(t, new(amqptest.Broker), "")
+	c := Consumer{Destination: Destination{Kind: Queue, Name: "q"}}
+	for i := range 40 {
+		short, cancel := context.WithTimeout(ctx, time.Duration(i*i)*time.Microsecond)
+		if _, err := c.Open(short, conn, 1, 1); err != nil {
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+		}
+		cancel()
+	}
+	_, err := c.Open(ctx, conn, 1, 1)
+	require.NoError(t, err)
+}
+
+// A settleModeConn counts the attaches that ask for unsettled, and makes the broker answer with mode.
+type settleModeConn struct {
+	net.Conn
+	mode  amqp.SenderSettleMode
+	asked int
+}
+
+func (c *settleModeConn) Write(frame []byte) (int, error) {
+	unsettled := []byte{0x41, 0x50, 0} // role receiver, and snd-settle-mode
+	if bytes.Contains(frame, unsettled) {
+		c.asked++
+	}
+	return c.Conn.Write(bytes.Replace(frame, unsettled, []byte{0x41, 0x50, byte(c.mode)}, 1))
+}
+
+// Not run against Qpid C++, for which the mode matters.
+func TestSubscribersAskForUnsettled(t *testing.T) {
+	topic := Destination{Kind: Topic, Name: "news"}
+	for _, row := range []struct {
+		name          string
+		consumer      Consumer
+		answer        amqp.SenderSettleMode
+		asked, closed int
+	}{
+		{"peer agrees", Consumer{Peer: able(), Destination: topic}, amqp.SenderSettleModeUnsettled, 1, 0},
+		{"peer answers mixed", Consumer{Peer: able(), Destination: topic}, amqp.SenderSettleModeMixed, 1, 1},
+		{"pre-settled", Consumer{Peer: able(), Destination: topic, PreSettled: true}, amqp.SenderSettleModeMixed, 0, 0},
+		{"durable", durableConsumer(), amqp.SenderSettleModeMixed, 0, 0},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			b := new(amqptest.Broker)
+			tap := &settleModeConn{Conn: b.Dial(), mode: row.answer}
+			conn, err := amqp.NewConn(t.Context(), tap, nil)
+			require.NoError(t, err)
+			defer conn.Close()
+			session, err := conn.NewSession(t.Context(), nil)
+			require.NoError(t, err)
+			l, err := row.consumer.Link(1)
+			require.NoError(t, err)
+			options, err := l.ReceiverOptions()
+			require.NoError(t, err)
+			r, err := newReceiver(t.Context(), session, l, options)
+			require.NoError(t, err)
+			b.Publish("news", encodedText("a"))
+			m, err := r.Receive(t.Context(), nil)
+			require.NoError(t, err)
+			require.Equal(t, "a", m.Value)
+			require.Equal(t, row.asked, tap.asked)
+			require.Equal(t, row.closed, performatives(t, b)["detach closed"])
+		})
+	}
+}
+
+// senderOf opens a sender for the queue q.
+func senderOf(t testing.TB, b *amqptest.Broker, preSettled bool) *amqp.Sender {
+	ctx, conn := connect(t, b, "")
+	session := must(conn.NewSession(ctx, nil))
+	return must(session.NewSender(ctx, "q", must(Link{PreSettled: preSettled}.SenderOptions())))
+}
+
+// A broker ends the connection if a delivery-id is missing. The race detector sees a message that is
+// read after Send has returned.
+func TestCancelledSendsHarmNoOther(t *testing.T) {
+	b := new(amqptest.Broker)
+	s := senderOf(t, b, false)
+	m := &amqp.Message{Data: [][]byte{{0}}, ApplicationProperties: map[string]any{}}
+	sent := 0
+	for i := range 300 {
+		m.Data[0][0], m.ApplicationProperties["n"] = byte(i), int64(i)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Duration(i%60)*time.Microsecond)
+		err := Send(ctx, s, m)
+		cancel()
+		if err != nil {
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+		}
+		if err == nil || errors.Is(err, ErrOutcomeUnknown) {
+			sent++
+		}
+	}
+	require.NoError(t, Send(context.Background(), s, m))
+	next := uint32(0)
+	for _, f := range b.Frames() {
+		if f.Name == "transfer" {
+			r := wire.NewReader(f.Body)
+			r.Descriptor()
+			r.List()
+			r.Skip()
+			require.Equal(t, next, r.Uint(), "delivery-id")
+			next++
+		}
+	}
+	require.EqualValues(t, sent+1, next)
+}
+
+func TestBlockedLinkHoldsOneMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := senderOf(t, &amqptest.Broker{Answer: func(amqptest.Attach) amqptest.Answer { return amqptest.Answer{Blocked: true} }}, false)
+		for i := range 100 {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+			err := Send(ctx, s, &amqp.Message{Value: "a"})
+			cancel()
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			require.Equal(t, i == 0, errors.Is(err, ErrOutcomeUnknown), "send %d: %v", i, err)
+			require.Equal(t, i > 0, errors.Is(err, ErrNotSent), "send %d: %v", i, err)
+			require.True(t, isCondition(err, amqp.ErrCondTransferLimitExceeded))
+		}
+		require.NoError(t, s.Close(t.Context()))
+		synctest.Wait()
+		require.Empty(t, senderGates.gates)
+		require.IsType(t, &amqp.LinkError{}, Send(t.Context(), s, &amqp.Message{Value: "a"}))
+	})
+}
+
+func TestSendPreSettled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := new(amqptest.Broker)
+		require.NoError(t, Send(t.Context(), senderOf(t, b, true), &amqp.Message{Value: "a"}))
+		synctest.Wait()
+		require.Equal(t, 1, performatives(t, b)["transfer"])
+	})
+}
+
+func TestSendReasons(t *testing.T) {
+	for _, row := range []struct {
+		state     []byte
+		is, isNot error
+	}{
+		{amqptest.Released(), ErrReleased, ErrOutcomeUnknown},
+		{amqptest.Released(), ErrNotAccepted, ErrOutcomeUnknown},
+		{amqptest.Rejected(), ErrNotAccepted, ErrReleased},
+		{amqptest.Modified(), ErrNotSent, ErrReleased},
+		{nil, ErrOutcomeUnknown, ErrNotSent},
+	} {
+		s := senderOf(t, &amqptest.Broker{Outcome: func(string, []byte) []byte { return row.state }}, false)
+		err := Send(t.Context(), s, &amqp.Message{Value: "a"})
+		require.IsType(t, &ValueError{}, err)
+		require.ErrorIs(t, err, row.is)
+		require.NotErrorIs(t, err, row.isNot)
+	}
+}
+
+func TestSendCopiesEveryPart(t *testing.T) {
+	build := func() *amqp.Message {
+		to := "q"
+		return &amqp.Message{
+			Properties:  &amqp.MessageProperties{To: &to, MessageID: []byte{1}},
+			Annotations: amqp.Annotations{"a": []int32{1}, "b": nil},
+			Value:       []any{map[string]any{"k": []byte{1}}, []byte{}, time.UnixMilli(5)},
+		}
+	}
+	m := build()
+	own := goamqp.Clone(m)
+	*m.Properties.To = "other"
+	m.Properties.MessageID.([]byte)[0]++
+	m.Annotations["a"].([]int32)[0]++
+	m.Value.([]any)[0].(map[string]any)["k"].([]byte)[0]++
+	require.Equal(t, build(), own)
+}
+
+func TestSendSurvivesNil(t *testing.T) {
+	s := senderOf(t, new(amqptest.Broker), false)
+	require.ErrorIs(t, Send(t.Context(), s, nil), ErrNotSent)
+	require.ErrorIs(t, Send(t.Context(), s, &amqp.Message{Value: (*string)(nil)}), ErrNotSent)
+	require.NoError(t, Send(t.Context(), s, &amqp.Message{Value: "a"}))
+}

@@ -16,14 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// sent is a time of send in milliseconds; on the wire 00 00 01 a2 2d 1b 64 81. sentAt has a finer
-// clock, which is truncated, and another time zone.
-const sent = 1796053099649
-
-func sentAt() time.Time {
-	return time.UnixMilli(sent).Add(999_999 * time.Nanosecond).In(time.FixedZone("", -7200))
-}
-
 func TestStamp(t *testing.T) {
 	id, err := ParseID("ID:AMQP_ULONG:42")
 	require.NoError(t, err)

@@ -3,6 +3,7 @@ package amqpjms
 import (
 	"cmp"
 	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"math"
@@ -19,6 +20,7 @@ import (
 	"github.com/amqpjms/amqpjms/internal/feed"
 	"github.com/amqpjms/amqpjms/internal/testsize"
 	"github.com/amqpjms/amqpjms/internal/wire"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -2564,4 +2566,17 @@ func groupNames(n int) []GroupKey {
 		keys[i] = GroupKey{kind: wire.String, text: fmt.Sprintf("group-%07d", i)}
 	}
 	return keys
+}
+
+func TestSpellingsOfSharedGroups(t *testing.T) {
+	for want, values := range map[bool][]any{
+		true:  {json.Number("1"), json.Number("1.0"), "True", "TRUE", amqp.Symbol("True")},
+		false: {json.Number("0"), json.Number("2"), json.Number(""), "False"},
+	} {
+		for _, v := range values {
+			a, _, err := GroupArgumentsFrom(map[string]any{"qpid.group_header_key": "g", "qpid.shared_msg_group": v})
+			require.NoError(t, err)
+			assert.Equal(t, want, a.Shared, "%#v", v)
+		}
+	}
 }

@@ -2,11 +2,7 @@ package amqpjms
 
 import (
 	"bytes"
-	"encoding/hex"
-	"errors"
 	"math"
-	"runtime/debug"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,14 +12,6 @@ import (
 	"github.com/amqpjms/amqpjms/internal/golden"
 	"github.com/stretchr/testify/require"
 )
-
-// unhexed decodes hex digits, ignoring spaces.
-func unhexed(t testing.TB, s string) []byte {
-	t.Helper()
-	b, err := hex.DecodeString(strings.ReplaceAll(s, " ", ""))
-	require.NoError(t, err)
-	return b
-}
 
 // headerRows lists headers and their canonical encoding: the smallest form of each value, no
 // trailing nulls, durable always present [amqp 1.6, 3.2.1].
@@ -317,24 +305,6 @@ func TestNames(t *testing.T) {
 	require.Equal(t, [3]DeliveryMode{0, 1, 2}, [3]DeliveryMode{ModeUnset, NonPersistent, Persistent}) // [jms 3.4.2]
 }
 
-// allocs checks that f allocates at most so many times.
-func allocs(t *testing.T, most float64, what string, f func()) {
-	t.Helper()
-	if n := testing.AllocsPerRun(100, f); n > most {
-		t.Errorf("%s: %v allocations, want %v at most", what, n, most)
-	}
-}
-
-// raceAllocs returns 1 if the race detector is on, for the few functions that then allocate once
-// more.
-func raceAllocs() float64 {
-	info, ok := debug.ReadBuildInfo()
-	if ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
-		return 1
-	}
-	return 0
-}
-
 func TestHeaderAllocs(t *testing.T) {
 	_, wire := bench.TypicalMessage(t, 256)
 	var m RawMessage
@@ -361,22 +331,4 @@ func TestHeaderAllocs(t *testing.T) {
 		_, _ = h.CountDelivery(Persistent).LowerTTL(time.Second, ModeUnset)
 		_, _, _, _ = h.JMSDeliveryMode(ModeUnset), h.JMSPriority(), h.JMSRedelivered(), h.JMSXDeliveryCount()
 	})
-}
-
-// wantWireError checks the text of a *WireError.
-func wantWireError(t testing.TB, err error, text string) {
-	t.Helper()
-	var e *WireError
-	require.ErrorAs(t, err, &e)
-	require.EqualError(t, err, text)
-	require.Equal(t, e.Err, errors.Unwrap(e))
-}
-
-// wantValueError checks the text of a *ValueError.
-func wantValueError(t testing.TB, err error, text string) {
-	t.Helper()
-	var e *ValueError
-	require.ErrorAs(t, err, &e)
-	require.EqualError(t, err, text)
-	require.Equal(t, e.Err, errors.Unwrap(e))
 }

@@ -2,9 +2,17 @@ package amqpjms
 
 import (
 	"encoding/json"
+	"log/slog"
+	"math"
+	"math/rand/v2"
+	"reflect"
 	"strconv"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/testsize"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -84,5 +92,195 @@ func TestSettingOfAWrongJSONTypeListsTheWords(t *testing.T) {
 		`{"Destination":["a"]}`: "want queue://NAME",
 	} {
 		require.ErrorContains(t, json.Unmarshal([]byte(text), new(Producer)), want, text)
+	}
+}
+
+func jsonOf[T any](t *testing.T, v T) string {
+	t.Helper()
+	b, err := json.Marshal(v)
+	require.NoError(t, err)
+	return string(b)
+}
+
+func TestJSONRoundTrip(t *testing.T) {
+	h := Header{Persistent, Some[uint8](9), Some[uint32](0), Some(false), Some[uint32](math.MaxUint32)}
+	assert.Equal(t, `{"Mode":2,"Priority":9,"TTL":0,"FirstAcquirer":false,"DeliveryCount":4294967295}`, jsonOf(t, h))
+	for _, want := range []any{
+		h, Header{}, Opt[string]{}, Some(""), Some("{}"), Some("null"), Some(Header{}), Some(ID{}), Some(int64(math.MaxInt64)),
+		Producer{Peer: RabbitMQ(), Destination: Topic.Named("t"), Priority: Some[uint8](0), WireTTL: Some[uint32](0), TimeToLive: time.Hour},
+		Consumer{Peer: Artemis(), Destination: Queue.Named("q"), NodeDefault: Persistent, Selector: "a < 1"},
+		Stamp{Peer: BrokerJ(), Header: h, MessageID: ulongID(42), Timestamp: 1},
+		Answer{GroupID: Some("")}, Change{Header: Some(h)},
+	} {
+		got := reflect.New(reflect.TypeOf(want))
+		require.NoError(t, json.Unmarshal([]byte(jsonOf(t, want)), got.Interface()))
+		assert.Equal(t, want, got.Elem().Interface())
+	}
+}
+
+func TestOptUnmarshalJSON(t *testing.T) {
+	for _, unset := range []string{"{}", "{\n }", "null"} {
+		o := Some[uint8](7)
+		require.NoError(t, json.Unmarshal([]byte(unset), &o))
+		assert.Zero(t, o, unset)
+	}
+	for _, wrong := range []string{"256", "-1", `"9"`, `{"v":9}`, "[]", "{", ""} {
+		o := Some[uint8](7)
+		assert.Error(t, o.UnmarshalJSON([]byte(wrong)), wrong)
+		assert.Equal(t, Some[uint8](7), o, wrong)
+	}
+}
+
+func TestValueJSON(t *testing.T) {
+	for want, v := range map[string]any{
+		`{}`:                                        Value{},
+		`{"Type":"null","Value":null}`:              nil,
+		`{"Type":"int","Value":7}`:                  int32(7),
+		`{"Type":"boolean","Value":false}`:          RawValue{0x42},
+		`{"Type":"string","Value":""}`:              "",
+		`{"Type":"char","Value":"a"}`:               RawValue{0x73, 0, 0, 0, 'a'},
+		`{"Type":"double","Value":"NaN"}`:           math.NaN(),
+		`{"Type":"timestamp","Value":"5"}`:          time.UnixMilli(5),
+		`{"Type":"binary","Value":"AQ=="}`:          []byte{1},
+		`{"Type":"list","Value":[true,0]}`:          RawValue{0xc0, 3, 2, 0x41, 0x43},
+		`{"Type":"map","Encoded":"wQMCQUM="}`:       RawValue{0xc1, 3, 2, 0x41, 0x43},
+		`{"Type":"decimal32","Encoded":"dAAAAAA="}`: RawValue{0x74, 0, 0, 0, 0},
+	} {
+		assert.Equal(t, want, jsonOf(t, ValueOf("p", v)))
+	}
+	cycle := map[string]any{}
+	cycle["a"] = cycle
+	for i, malformed := range []any{RawValue{0xa1, 9}, "\xff", make(chan int), cycle} {
+		assert.Regexp(t, `^{"Error":"amqpjms: `, jsonOf(t, ValueOf("p", malformed)), "value %d", i)
+	}
+}
+
+func TestGroupKeyJSON(t *testing.T) {
+	for want, v := range map[string]any{
+		`{}`:                              nil,
+		`{"Type":"string","Value":"a b"}`: amqp.Symbol("a b"),
+		`{"Type":"long","Value":"-1"}`:    int8(-1),
+		`{"Type":"double","Value":"1.5"}`: 1.5,
+		`{"Type":"binary","Value":"ab"}`:  []byte{0xab},
+	} {
+		k, err := GroupKeyFrom(v)
+		require.NoError(t, err)
+		assert.Equal(t, want, jsonOf(t, k))
+	}
+}
+
+// textLog returns the attributes as slog's text handler writes them.
+func textLog(args ...any) string {
+	var b strings.Builder
+	slog.New(slog.NewTextHandler(&b, nil)).Info("x", args...)
+	_, attrs, _ := strings.Cut(b.String(), "msg=x ")
+	return strings.TrimSuffix(attrs, "\n")
+}
+
+func TestViewLogValue(t *testing.T) {
+	const defaults = " m.mode=NON_PERSISTENT m.priority=4 m.delivery_count=1"
+	sent := time.Date(2026, 1, 2, 3, 4, 5, 6e6, time.UTC)
+	for name, c := range map[string]struct {
+		header *amqp.MessageHeader
+		fields amqp.MessageProperties
+		want   string
+	}{
+		"absent fields": {want: defaults},
+		"all fields": {
+			&amqp.MessageHeader{Durable: true, Priority: 9, DeliveryCount: 2, TTL: time.Second},
+			amqp.MessageProperties{MessageID: uint64(7), CorrelationID: "c", To: Some("a").pointer(), ReplyTo: Some("b").pointer(),
+				Subject: Some("order").pointer(), CreationTime: &sent, GroupID: Some("secret").pointer(), UserID: []byte("secret")},
+			` m.id=ID:AMQP_ULONG:7 m.correlation_id=c m.destination="queue a" m.reply_to="queue b" m.type=order` +
+				` m.timestamp=2026-01-02T03:04:05.006Z m.expiration=2026-01-02T03:04:06.006Z m.mode=PERSISTENT m.priority=9 m.delivery_count=3`},
+		"malformed id":       {nil, amqp.MessageProperties{MessageID: true}, " m.id=(unreadable)" + defaults},
+		"control characters": {nil, amqp.MessageProperties{CorrelationID: "\x1b\n"}, ` m.correlation_id="\x1b\n"` + defaults},
+		"long text": {nil, amqp.MessageProperties{CorrelationID: strings.Repeat("€", 1000)},
+			" m.correlation_id=" + strings.Repeat("€", 256/3) + "…" + defaults},
+	} {
+		m := &amqp.Message{Header: c.header, Properties: &c.fields, Value: "secret",
+			ApplicationProperties: map[string]any{"p": "secret"}, Annotations: amqp.Annotations{"x-a": "secret"}}
+		encoded, err := m.MarshalBinary()
+		require.NoError(t, err)
+		var raw RawMessage
+		require.NoError(t, raw.Parse(encoded))
+		assert.Equal(t, "m.kind=TextMessage"+c.want, textLog("m", Consumer{}.View(m, sent)), name)
+		assert.Equal(t, "m.kind=TextMessage"+c.want, textLog("m", Consumer{}.ViewRaw(&raw, sent)), name)
+	}
+	assert.Contains(t, textLog("m", View{}), defaults)
+}
+
+func TestSettingsLogByName(t *testing.T) {
+	assert.Equal(t, `mode=PERSISTENT kind=topic to="topic news" priority=9`,
+		textLog("mode", Persistent, "kind", Topic, "to", Topic.Named("news"), "priority", Some(9)))
+}
+
+// equalsLiteral reports whether a property equals a literal.
+func equalsLiteral(t *testing.T, property any, literal string) bool {
+	got, err := parseSelector(t, "p = "+literal).EvaluateFunc(func(name string) Value { return ValueOf(name, property) })
+	require.NoError(t, err)
+	return got.Or(false)
+}
+
+func TestSelectorLiteral(t *testing.T) {
+	for want, value := range map[string]any{
+		"''":                                     "",
+		"'x'' OR ''a''=''a'":                     "x' OR 'a'='a",
+		"'s'":                                    amqp.Symbol("s"),
+		"'v'":                                    ValueOf("p", "v"),
+		"TRUE":                                   true,
+		"FALSE":                                  false,
+		"7":                                      7,
+		"255":                                    uint8(255),
+		"(-9223372036854775808)":                 int64(math.MinInt64),
+		"2.0":                                    2.0,
+		"(-1e+300)":                              -1e300,
+		"0.10000000149011612":                    float32(0.1),
+		"1764547200000":                          time.UnixMilli(1764547200000),
+		"'00000000-0000-0000-0000-000000000001'": amqp.UUID{15: 1},
+	} {
+		got, err := SelectorLiteral(value)
+		require.NoError(t, err)
+		require.Equal(t, want, got)
+		require.True(t, equalsLiteral(t, value, got), got)
+	}
+	for _, value := range []any{nil, Value{}, "\xff", math.NaN(), math.Inf(-1), uint64(1 << 63), []byte("x"), Persistent, RawValue("\xa1")} {
+		got, err := SelectorLiteral(value)
+		require.ErrorAs(t, err, new(*ValueError), "%#v", value)
+		require.Empty(t, got)
+	}
+}
+
+func TestSelectorLiteralMatchesOneString(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	pieces := []string{"'", "''", `"`, `\`, `\u0027`, "%", "_", " OR TRUE", "--", "/*", "\n", "\x00", " ", "ö", "😀", "\ufffd"}
+	text := func() (s string) {
+		for range r.IntN(5) {
+			s += pieces[r.IntN(len(pieces))]
+		}
+		return s
+	}
+	for range testsize.Pick(1000, 100_000) {
+		s := text()
+		literal, err := SelectorLiteral(s)
+		require.NoError(t, err)
+		for _, p := range []string{s, s + text(), text()} {
+			require.Equal(t, p == s, equalsLiteral(t, p, literal), "%q = %q", p, literal)
+		}
+	}
+}
+
+func TestSelectorJSON(t *testing.T) {
+	for want, text := range map[string]string{`"a = 'x'"`: "a = 'x'", `""`: ""} {
+		data, err := json.Marshal(parseSelector(t, text))
+		require.NoError(t, err)
+		require.Equal(t, want, string(data))
+		s := parseSelector(t, "before")
+		require.NoError(t, json.Unmarshal(data, &s))
+		require.Equal(t, text, s.String())
+	}
+	for data, ok := range map[string]bool{`{}`: true, `null`: true, `"a ="`: false, `7`: false, `{"text": "a"}`: false} {
+		s := parseSelector(t, "before")
+		require.Equal(t, ok, json.Unmarshal([]byte(data), &s) == nil, data)
+		require.Equal(t, "before", s.String(), data)
 	}
 }

@@ -1,6 +1,7 @@
 package amqpjms
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"maps"
@@ -898,36 +899,6 @@ func TestSetFieldCopiesNothing(t *testing.T) {
 	require.Len(t, m.ApplicationProperties, 3)
 }
 
-// full returns a message with every field, including delays and the stamp of an earlier send, with
-// keys of both types that go-amqp sends as symbols.
-func full() *amqp.Message {
-	text := func(s string) *string { return &s }
-	at := func(ms int64) *time.Time { t := time.UnixMilli(ms).UTC(); return &t }
-	sequence := uint32(7)
-	return &amqp.Message{
-		Format:              1,
-		DeliveryTag:         []byte{1},
-		Header:              &amqp.MessageHeader{Priority: 9, TTL: time.Hour, FirstAcquirer: true, DeliveryCount: 3},
-		DeliveryAnnotations: amqp.Annotations{"x-opt-hop": int32(1)},
-		Annotations: amqp.Annotations{
-			"x-opt-custom": "kept", amqp.Symbol("x-opt-symbol"): "kept", int64(7): "kept",
-			"x-opt-jms-msg-type": int8(5), "x-opt-jms-reply-to": int8(1), "x-opt-reply-type": "topic",
-			"x-opt-jms-dest": int8(3), amqp.Symbol("x-opt-jms-dest"): int8(3), "x-opt-to-type": "topic",
-			"x-opt-delivery-time": int64(1), amqp.Symbol("x-opt-delivery-time"): int64(1),
-			"x-opt-delivery-delay": int64(1), amqp.Symbol("x-opt-delivery-delay"): int64(1),
-			"x-opt-scheduled-enqueue-time": time.UnixMilli(1), amqp.Symbol("x-opt-scheduled-enqueue-time"): time.UnixMilli(1),
-		},
-		Properties: &amqp.MessageProperties{
-			MessageID: "old", UserID: []byte("mallory"), To: text("old"), Subject: text("subject"), ReplyTo: text("replies"),
-			CorrelationID: uint64(1), ContentType: text("text/plain"), ContentEncoding: text("gzip"),
-			AbsoluteExpiryTime: at(2), CreationTime: at(1), GroupID: text("group"), GroupSequence: &sequence, ReplyToGroupID: text("replies"),
-		},
-		ApplicationProperties: map[string]any{"region": "north"},
-		Value:                 "hello",
-		Footer:                amqp.Annotations{"x-opt-footer": "kept"},
-	}
-}
-
 // The bytes of a stamped empty message, for every form of delay and kind of destination, without
 // the message's kind and null body. go-amqp encodes maps as map32, header and properties as list32
 // [amqp 1.6, 3.2].
@@ -1637,14 +1608,6 @@ func otherAnnotations(t *testing.T, m *RawMessage) (pairs [][]byte) {
 	return pairs
 }
 
-// must returns v. It is for values that cannot be errors here.
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 // hiddenByGoAMQP lists the differences between an encoded message and go-amqp's decoded one, by
 // field and case.
 var hiddenByGoAMQP = []struct {
@@ -1750,5 +1713,77 @@ func TestPropertyNames(t *testing.T) {
 		} else {
 			wantValueError(t, err, fmt.Sprintf("amqpjms: property %q: %s", row.name, row.err))
 		}
+	}
+}
+
+// BenchmarkEditor builds and marshals a message with an Editor, and the same one as a literal.
+func BenchmarkEditor(b *testing.B) {
+	text, correlation := strings.Repeat("x", 256), ulongID(4711)
+	s := must(Producer{Peer: Artemis(), Destination: Destination{Kind: Queue, Name: "orders"}}.Stamp(sentAt(), NewID()))
+	e := Editor{Peer: s.Peer}
+	byEditor := func(setProperties func(*amqp.Message) error) func() (*amqp.Message, error) {
+		return func() (*amqp.Message, error) {
+			m := new(amqp.Message)
+			e.SetCorrelationID(m, correlation)
+			return m, cmp.Or(e.SetText(m, text), e.SetType(m, Some("order")), e.SetGroup(m, Some("customer-4711"), Opt[int32]{}), setProperties(m), s.Apply(m))
+		}
+	}
+	together := byEditor(func(m *amqp.Message) error {
+		return e.SetProperties(m, map[string]any{"region": "north", "count": int32(3), "urgent": true})
+	})
+	singly := byEditor(func(m *amqp.Message) error {
+		return cmp.Or(e.SetProperty(m, "region", "north"), e.SetProperty(m, "count", int32(3)), e.SetProperty(m, "urgent", true))
+	})
+	now := sentAt()
+	literal := func() (*amqp.Message, error) {
+		to, subject, group, created := "orders", "order", "customer-4711", now
+		return &amqp.Message{
+			Header:      &amqp.MessageHeader{Durable: true, Priority: 4},
+			Annotations: amqp.Annotations{"x-opt-jms-dest": int8(0), "x-opt-jms-msg-type": int8(5)},
+			Properties: &amqp.MessageProperties{
+				MessageID: s.MessageID.Value(), CorrelationID: correlation.Value(), To: &to, Subject: &subject, GroupID: &group, CreationTime: &created,
+			},
+			ApplicationProperties: map[string]any{"region": "north", "count": int32(3), "urgent": true},
+			Value:                 text,
+		}, nil
+	}
+	subject, group := "order", "customer-4711"
+	// The least that setters can do if they never write to a map or struct of the message. It checks nothing.
+	plainCopy := func() (*amqp.Message, error) {
+		m := &amqp.Message{Annotations: amqp.Annotations{AnnotationMessageKind: int8(5)}, Value: text}
+		editProperties(m, func(p *amqp.MessageProperties) { p.CorrelationID = correlation.Value() })
+		editProperties(m, func(p *amqp.MessageProperties) { p.Subject = &subject })
+		editProperties(m, func(p *amqp.MessageProperties) { p.GroupID = &group })
+		m.ApplicationProperties = map[string]any{"region": "north", "count": int32(3), "urgent": true}
+		m.Annotations = amqp.Annotations{AnnotationDestination: int8(0), AnnotationMessageKind: int8(5)}
+		s.setFields(m, &Body{})
+		return m, nil
+	}
+	marshalling := func(build func() (*amqp.Message, error)) func(*testing.B) {
+		bench.RequireAlike(b, build, literal)
+		return bench.Calling(func() error { _, err := must(build()).MarshalBinary(); return err })
+	}
+	bench.BesideGoAMQP(b, "Editor, Apply and MarshalBinary/SetProperties", marshalling(together), marshalling(literal))
+	bench.Measure(b, "Editor, Apply and MarshalBinary/SetProperties", "plain-copy", marshalling(plainCopy))
+	bench.BesideGoAMQP(b, "Editor, Apply and MarshalBinary/SetProperty", marshalling(singly), marshalling(literal))
+	bench.Measure(b, "Editor, Apply and MarshalBinary/SetProperty", "plain-copy", marshalling(plainCopy))
+}
+
+func TestPlainNamesEscapeWithoutAllocating(t *testing.T) {
+	var got string
+	require.Zero(t, testing.AllocsPerRun(10, func() {
+		escaped, _ := EscapePropertyName("plain_name")
+		got = UnescapePropertyName(escaped)
+	}))
+	require.Equal(t, "plain_name", got)
+}
+
+func TestCopyingReadOnlyPropertiesNamesParts(t *testing.T) {
+	v := View{Message: &amqp.Message{Properties: &amqp.MessageProperties{UserID: []byte("me")}, Value: int32(1)}}
+	names, err := v.PropertyNames()
+	require.NoError(t, err)
+	require.Equal(t, []string{"JMSXDeliveryCount", "JMSXUserID", "JMS_AMQP_TYPED_ENCODING"}, names)
+	for _, name := range names {
+		require.ErrorContains(t, Editor{}.SetProperty(new(amqp.Message), name, v.Property(name)), "View.Parts", name)
 	}
 }

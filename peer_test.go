@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/Azure/go-amqp"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -205,12 +206,6 @@ func FuzzDestination(f *testing.F) {
 			}
 		}
 	})
-}
-
-func delaying(form DelayForm) Peer { return Peer{Delay: form} }
-
-func forms() []DelayForm {
-	return []DelayForm{DelayUnset, DelayAbsolute, DelayRelative, DelayEnqueueTime, DelayProperty, DelayNone}
 }
 
 // Properties of connections, as sent by brokers, and others.
@@ -428,5 +423,35 @@ func TestReplyToBareName(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, "amq.gen-AbC/d==", replyTo.Name)
 		}
+	}
+}
+
+func TestPrefixOverridesStaleKind(t *testing.T) {
+	for _, c := range []struct {
+		peer    Peer
+		address string
+		kind    DestinationKind
+		want    Destination
+	}{
+		{ActiveMQ(), "queue://Consumer.b.VirtualTopic.z", Topic, Destination{Kind: Queue, Name: "Consumer.b.VirtualTopic.z"}},
+		{ActiveMQ(), "topic://t", Queue, Destination{Kind: Topic, Name: "t"}},
+		{ActiveMQ(), "queue://ActiveMQ.DLQ", TemporaryTopic, Destination{Kind: Queue, Name: "ActiveMQ.DLQ"}},
+		{RabbitMQ(), "/queues/q", TemporaryQueue, Destination{Kind: TemporaryQueue, Name: "/queues/q"}},
+		{Artemis(), "queue://q", Topic, Destination{Kind: Topic, Name: "queue://q"}},
+		{Peer{QueuePrefix: "a/", TopicPrefix: "a/b/"}, "a/b/c", Queue, Destination{Kind: Queue, Name: "b/c"}},
+	} {
+		assert.Equal(t, c.want, c.peer.Destination(c.address, c.kind, UnknownKind), "%v %s", c.kind, c.address)
+	}
+}
+
+func TestDestinationStringQuotes(t *testing.T) {
+	for d, want := range map[Destination]string{
+		Queue.Named(`größe a\b`):       `queue größe a\b`,
+		Queue.Named("\x1b[31m"):        `queue "\x1b[31m"`,
+		Queue.Named("a\u202eb"):        `queue "a\u202eb"`,
+		Queue.Named("\x9b"):            `queue "\x9b"`,
+		{Kind: Topic, Address: "a\nb"}: `topic "a\nb"`,
+	} {
+		assert.Equal(t, want, d.String())
 	}
 }

@@ -2,7 +2,6 @@ package amqpjms
 
 import (
 	"bytes"
-	"encoding/hex"
 	"fmt"
 	"io"
 	"math"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/bench"
-	"github.com/amqpjms/amqpjms/internal/golden"
 	"github.com/amqpjms/amqpjms/internal/wire"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -408,16 +406,6 @@ func TestRawValueOfOneType(t *testing.T) {
 	}
 }
 
-// seed adds the recorded messages to a fuzz target, except very large ones.
-func seed(f *testing.F, add func(wire []byte)) {
-	f.Helper()
-	eachWire(f, func(_ golden.Case, wire []byte) {
-		if len(wire) <= 4096 {
-			add(wire)
-		}
-	})
-}
-
 // Every field of a header survives AppendTo and ParseHeader.
 func FuzzParseHeader(f *testing.F) {
 	seed(f, func(wire []byte) {
@@ -444,15 +432,6 @@ func FuzzParseHeader(f *testing.F) {
 		}
 		require.Equal(t, want, back)
 	})
-}
-
-// wantBroken checks an error for malformed bytes.
-func wantBroken(t testing.TB, err error, length int) {
-	t.Helper()
-	var e *WireError
-	require.ErrorAs(t, err, &e)
-	require.True(t, 0 <= e.Offset && e.Offset <= length, "%v of %d bytes", err, length)
-	require.NotEmpty(t, e.In)
 }
 
 // For any bytes, the sections add up to the message, nothing panics, and errors return zero values.
@@ -532,19 +511,6 @@ func checkIDs(t *testing.T, wire []byte, get func() (ID, error), appendTo func([
 		require.Zero(t, id)
 	}
 	require.Equal(t, "before"+jms(id), string(b))
-}
-
-// encoded decodes hex digits and quoted text, ignoring spaces.
-func encoded(t testing.TB, s string) []byte {
-	t.Helper()
-	var digits strings.Builder
-	for i, part := range strings.Split(s, `"`) {
-		if i%2 == 1 {
-			part = hex.EncodeToString([]byte(part))
-		}
-		digits.WriteString(strings.Join(strings.Fields(part), ""))
-	}
-	return unhexed(t, digits.String())
 }
 
 // value is encoded for one value, or nil for "".

@@ -1,10 +1,16 @@
 package amqpjms
 
 import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"iter"
 	"maps"
+	"math/rand/v2"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +20,8 @@ import (
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/bench"
 	"github.com/amqpjms/amqpjms/internal/golden"
+	"github.com/amqpjms/amqpjms/internal/testsize"
+	"github.com/amqpjms/amqpjms/internal/wire"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -44,20 +52,6 @@ func TestView(t *testing.T) {
 		require.NoError(t, err, row.rule)
 		require.Equal(t, row.expiration, got, row.rule)
 	}
-}
-
-// unmarshal decodes a message with go-amqp, and turns its panics for some map keys into errors.
-func unmarshal(wire []byte) (m *amqp.Message, err error) {
-	defer func() {
-		if r := recover(); r != nil {
-			m, err = nil, fmt.Errorf("go-amqp panics: %v", r)
-		}
-	}()
-	m = new(amqp.Message)
-	if err := m.UnmarshalBinary(wire); err != nil {
-		return nil, err
-	}
-	return m, nil
 }
 
 // everyField returns an encoded message with every field that JMS reads.
@@ -682,4 +676,560 @@ func readFields(b *testing.B, v View) {
 	_, _, _, _ = v.DeliveryMode(), v.Priority(), v.Redelivered(), v.DeliveryCount()
 	_, _, _, _, _ = must(v.Timestamp()), must(v.Type()), must(v.GroupID()), must(v.GroupSeq()), must(v.ReplyToGroupID())
 	_, _, _ = must(v.ContentType()), must(v.ContentEncoding()), must(v.Kind())
+}
+
+func readingPeers() []Peer {
+	return []Peer{{}, Artemis(), ActiveMQ(), BrokerJ(), RabbitMQ(), RabbitMQ3(), ServiceBus(), delaying(DelayRelative), delaying(DelayProperty)}
+}
+
+func TestPartsInvertsAppend(t *testing.T) {
+	for _, peer := range readingPeers() {
+		p := Producer{Peer: peer, Destination: Topic.Named("a b"), Priority: Some[uint8](9), TimeToLive: time.Hour, UserID: "ann"}
+		if peer.Delay.written() {
+			p.DeliveryDelay = time.Minute
+		}
+		stamp := must(p.Stamp(sentAt(), NewID()))
+		message := Message{CorrelationID: ulongID(7), ReplyTo: Queue.Named("r"), Type: Some(""), GroupID: Some("g"),
+			GroupSeq: Some[int32](-1), ReplyToGroupID: Some("h"), Body: BytesBody([]byte{1}),
+			Properties:  []Entry{{"z", "é"}, {"a", int8(1)}, {"null", nil}, {"JMS_vendor", 1.5}},
+			Annotations: []Entry{{"x-opt-partition-key", "k"}, {"x-n", int64(1)}}}
+		s, m, err := Consumer{Peer: peer}.ViewRaw(parseRaw(t, must(Editor{}.Append(nil, stamp, &message))), sentAt()).Parts()
+		require.NoError(t, err)
+		require.Equal(t, stamp, s)
+		require.Equal(t, message, m)
+	}
+}
+
+// jmsView returns what JMS reads in a message, by the methods for single fields. An error stands in
+// place of its field.
+func jmsView(v View) map[string]any {
+	fields := map[string]any{
+		"mode": v.DeliveryMode(), "priority": v.Priority(), "count": v.DeliveryCount(),
+		"id": orFailure(v.MessageID()), "correlation": orFailure(v.CorrelationID()), "user": orFailure(v.UserID()),
+		"to": orFailure(v.Destination()), "reply-to": orFailure(v.ReplyTo()), "type": orFailure(v.Type()),
+		"timestamp": orFailure(v.Timestamp()), "delivery time": orFailure(v.DeliveryTime()), "expiration": orFailure(v.Expiration()),
+		"group": orFailure(v.GroupID()), "sequence": orFailure(v.GroupSeq()), "reply group": orFailure(v.ReplyToGroupID()),
+		"content-type": orFailure(v.ContentType()), "content-encoding": orFailure(v.ContentEncoding()),
+	}
+	b, err := v.Body()
+	fields["body"] = orFailure(jmsBody(b), err)
+	for name, p := range v.ApplicationProperties() {
+		if _, twice := fields["property "+name]; !twice && !v.hidden(name) {
+			fields["property "+name] = jmsValue(p)
+		}
+	}
+	return fields
+}
+
+// jmsViewOfParts is jmsView for the results of Parts.
+func jmsViewOfParts(s Stamp, m Message) map[string]any {
+	fields := map[string]any{
+		"mode": s.Header.Mode, "priority": s.Header.JMSPriority(), "count": s.Header.JMSXDeliveryCount(),
+		"id": s.MessageID, "correlation": m.CorrelationID, "user": s.UserID, "to": s.Destination, "reply-to": m.ReplyTo, "type": m.Type,
+		"timestamp": s.Timestamp, "delivery time": s.DeliveryTime, "expiration": s.Expiration,
+		"group": m.GroupID, "sequence": m.GroupSeq, "reply group": m.ReplyToGroupID, "body": jmsBody(m.Body),
+		"content-type": optional(nonEmpty(m.Body.ContentType)), "content-encoding": optional(nonEmpty(m.Body.ContentEncoding)),
+	}
+	for _, p := range m.Properties {
+		fields["property "+p.Name] = jmsValue(ValueOf(p.Name, p.Value))
+	}
+	return fields
+}
+
+type failedField struct{}
+
+func orFailure[T any](v T, err error) any {
+	if err != nil {
+		return failedField{}
+	}
+	return v
+}
+
+func jmsValue(v Value) any {
+	x, err := v.Raw()
+	return orFailure(v.Type()+" "+plainValue(x), err)
+}
+
+func jmsBody(b Body) string {
+	var content any
+	switch b.Kind() {
+	case TextMessage:
+		content = orFailure(b.Text())
+	case BytesMessage:
+		data, err := b.Bytes()
+		content = orFailure(string(data), err)
+	case MapMessage:
+		content = orFailure(b.Map())
+	case StreamMessage:
+		content = orFailure(b.Stream())
+	case ObjectMessage:
+		content = orFailure(b.Object())
+	}
+	return fmt.Sprintf("%v %v %#v", b.Kind(), b.Typed(), content)
+}
+
+// differing returns the names of the fields that differ, sorted and joined.
+func differing(a, b map[string]any) string {
+	var names []string
+	for _, fields := range [...]map[string]any{a, b} {
+		for name := range fields {
+			if a[name] != b[name] {
+				names = append(names, name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return strings.Join(slices.Compact(names), ", ")
+}
+
+func hasFailure(fields map[string]any) bool {
+	for _, v := range fields {
+		if v == (failedField{}) {
+			return true
+		}
+	}
+	return false
+}
+
+// Parts and Append keep what JMS reads in every recorded message that can be read.
+func TestPartsOfRecordedWires(t *testing.T) {
+	t.Parallel()
+	want := map[string]string{
+		// A Body does not tell "" from none, nor a Stamp 0.
+		"body-data-content-type-empty-content-type": "content-type",
+		"properties-empty-values":                   "content-encoding, content-type",
+		"header-absolute-expiry-0-with-ttl":         "expiration",
+
+		// Append writes no more than 100 levels, and one delay.
+		"annotation-10000-described":                   "refused",
+		"delivery-time-delay-5000-and-scheduled-delay": "refused",
+	}
+	// A delivery time before the timestamp is no delay.
+	for name := range strings.FieldsSeq("byte short ushort long-0 long-negative smalllong-0x55 smallulong-0x53 ulong0-0x44 timestamp-negative") {
+		want["delivery-time-"+name] = "delivery time"
+	}
+	got, n := map[string]string{}, 0
+	eachWire(t, func(c golden.Case, encoded []byte) {
+		var raw RawMessage
+		if raw.Parse(encoded) != nil {
+			return
+		}
+		for _, peer := range readingPeers()[:testsize.Pick(1, 4)] {
+			from := Consumer{Peer: peer}
+			v := from.ViewRaw(&raw, sentAt())
+			before := jmsView(v)
+			s, m, err := v.Parts()
+			if hasFailure(before) {
+				require.Error(t, err, c.At())
+				continue
+			}
+			require.NoError(t, err, c.At())
+			n++
+			again, err := Editor{}.Append(nil, s, &m)
+			if err != nil {
+				got[c.Name] = "refused"
+			} else if d := differing(before, jmsView(from.ViewRaw(parseRaw(t, again), sentAt()))); d != "" {
+				got[c.Name] = d
+			}
+		}
+	})
+	require.Equal(t, want, got)
+	require.Greater(t, n, 1000)
+}
+
+// foreignMessage returns a message of any sender, without what hiddenByGoAMQP lists.
+func foreignMessage(r *rand.Rand) *amqp.Message {
+	pick := func(values ...any) any { return values[r.IntN(len(values))] }
+	text := func(values ...string) *string {
+		if r.IntN(3) == 0 {
+			return nil
+		}
+		return &values[r.IntN(len(values))]
+	}
+	at := func() *time.Time { return Opt[time.Time]{time.UnixMilli(r.Int64N(3) * 4000), r.IntN(3) > 0}.pointer() }
+	id := func() any { return pick(nil, "", "ID:1", "é", uint64(7), amqp.UUID{1}, []byte{0xff}) }
+	address := func() *string { return text("", "a", "topic://t", "queue://q", "/queues/a%20b", "/topic/t") }
+	value := func() any {
+		return pick(nil, true, int8(-1), int16(2), int32(300), int64(5000), float32(.5), 1.5, "", "é", uint8(1), uint64(1<<63),
+			[]byte{1}, amqp.UUID{2}, time.UnixMilli(9), []any{"a"}, map[string]any{"k": int32(1)}, []string{"s"})
+	}
+	kind := func() any { return pick(int8(r.IntN(7)), int8(r.IntN(4)), uint32(1), "topic", "temporary,queue", nil) }
+	delay := func() any { return pick(int64(0), int64(6000), int32(9000), uint64(1), time.UnixMilli(7000), nil) }
+	m := &amqp.Message{Annotations: amqp.Annotations{}, ApplicationProperties: map[string]any{}}
+	if r.IntN(4) > 0 {
+		m.Header = &amqp.MessageHeader{Durable: true, Priority: uint8(r.IntN(12)), TTL: time.Duration(r.IntN(2)) * time.Hour, DeliveryCount: r.Uint32N(3)}
+	}
+	if r.IntN(8) > 0 {
+		m.Properties = &amqp.MessageProperties{MessageID: id(), CorrelationID: id(), UserID: []byte(pick("", "ann").(string)),
+			To: address(), ReplyTo: address(), Subject: text("", "s"), GroupID: text("", "g"), ReplyToGroupID: text("", "h"),
+			ContentType: text("text/plain", contentJavaObject, "image/png"), ContentEncoding: text("gzip", "utf-8"),
+			CreationTime: at(), AbsoluteExpiryTime: at(), GroupSequence: Opt[uint32]{r.Uint32(), r.IntN(2) == 0}.pointer()}
+	}
+	for range r.IntN(5) {
+		m.Annotations[pick(AnnotationMessageKind, AnnotationDestination, AnnotationReplyTo, annotationToType, annotationReplyType)] = kind()
+		m.Annotations[pick("x-a", "x-b")] = value()
+		m.ApplicationProperties[pick("a", "b", "a-b", "a_DOT_b", "AND", "JMSXGroupID", "JMSType", "JMS_x", "").(string)] = value()
+	}
+	for range r.IntN(3) {
+		if form := delayForms[delayOrder[r.IntN(len(delayOrder))]]; form.property {
+			m.ApplicationProperties[form.name] = delay()
+		} else {
+			m.Annotations[form.name] = delay()
+		}
+	}
+	switch r.IntN(3) {
+	case 0:
+		m.Data = [][]byte{[]byte("a"), {0xff}}[:1+r.IntN(2)]
+	case 1:
+		m.Sequence = [][]any{{value()}, {value()}}[:1+r.IntN(2)]
+	default:
+		m.Value = value()
+	}
+	return m
+}
+
+func TestViewsAndPartsAgree(t *testing.T) {
+	t.Parallel()
+	r, read := rand.New(rand.NewPCG(1, 2)), 0
+	peers, n := readingPeers(), testsize.Pick(450, 50_000)
+	for i := range n {
+		encoded := must(foreignMessage(r).MarshalBinary())
+		c := Consumer{Peer: peers[i%len(peers)], Destination: []Destination{{}, Topic.Named("news")}[r.IntN(2)], NodeDefault: DeliveryMode(r.IntN(3))}
+		views := [...]View{c.ViewRaw(parseRaw(t, encoded), sentAt()), c.View(must(unmarshal(encoded)), sentAt())}
+		want := jmsView(views[0])
+		require.Equal(t, want, jmsView(views[1]), "%x", encoded)
+		var stamps [2]Stamp
+		for j, v := range views {
+			s, m, err := v.Parts()
+			require.Equal(t, hasFailure(want), err != nil, "%x: %v", encoded, err)
+			if err != nil {
+				continue
+			}
+			read++
+			require.Equal(t, want, jmsViewOfParts(s, m), "%x", encoded)
+			// Any Editor writes the entries as they came.
+			again, err := Editor{EscapePropertyNames: i%2 == 0}.Append(nil, Stamp{}, &Message{Properties: m.Properties, Annotations: m.Annotations})
+			require.NoError(t, err, "%x", encoded)
+			written := c.ViewRaw(parseRaw(t, again), sentAt())
+			for _, p := range m.Properties {
+				require.Equal(t, want["property "+p.Name], jmsValue(written.ApplicationProperty(p.Name)), "%x", encoded)
+			}
+			for _, name := range []string{"x-a", "x-b"} {
+				require.Equal(t, jmsValue(views[1-j].Annotation(name)), jmsValue(written.Annotation(name)), "%x", encoded)
+			}
+			s.Header = Header{} // go-amqp does not tell a default from an absent field
+			stamps[j] = s
+		}
+		require.Equal(t, stamps[0], stamps[1], "%x", encoded)
+	}
+	require.Greater(t, read, n)
+}
+
+// Parts of a damaged message fails, or says what the methods for single fields say.
+func TestPartsOfDamagedBytes(t *testing.T) {
+	t.Parallel()
+	r := rand.New(rand.NewPCG(3, 4))
+	_, whole := bench.TypicalMessage(t, 4)
+	for range testsize.Pick(500, 200_000) {
+		b := slices.Clone(whole)
+		b[r.IntN(len(b))] = byte(r.Uint32())
+		var raw RawMessage
+		if raw.Parse(b) != nil {
+			continue
+		}
+		v := Consumer{}.ViewRaw(&raw, sentAt())
+		s, m, err := v.Parts()
+		if err != nil {
+			require.Zero(t, s)
+			require.Zero(t, m)
+			continue
+		}
+		require.Empty(t, differing(jmsView(v), jmsViewOfParts(s, m)), "%x", b)
+	}
+}
+
+func TestPartsErrors(t *testing.T) {
+	for msg, want := range map[string]string{
+		`00 53 73 c0 04 03 40 40 41`:           "to at byte 8: got boolean, want string",
+		`00 53 73 c0 05 02 40 a0 01 ff`:        `user id "\xff": not valid UTF-8`,
+		`00 53 72 c1 07 02 a3 01 "x" a1 01 ff`: `annotation "x" string: string is not valid UTF-8`,
+		`00 53 74 c1 07 02 a1 01 "p" a1 01 ff`: "application-properties at byte 11: string is not valid UTF-8",
+		`00 53 77 40 00 53 77 40`:              "body at byte 4: second amqp-value section",
+	} {
+		_, _, err := Consumer{}.ViewRaw(parseRaw(t, encoded(t, msg)), sentAt()).Parts()
+		require.EqualError(t, err, "amqpjms: "+want, msg)
+	}
+}
+
+func TestPartsAllocs(t *testing.T) {
+	_, b := bench.TypicalMessage(t, 1<<16)
+	raw := parseRaw(t, b)
+	// The text before the body, the lists of properties and of data, and one string in an Entry.
+	allocs(t, 4, "Parts", func() { _, _, _ = Consumer{}.ViewRaw(raw, sentAt()).Parts() })
+}
+
+func TestPartsRefusesWhatGoAMQPLetsThrough(t *testing.T) {
+	for rule, message := range map[string]string{
+		"mixed body":         `00 53 75 a0 01 01 00 53 77 41`,
+		"name of annotation": `00 53 72 c1 05 02 a3 01 ff 41`,
+		"text of annotation": `00 53 72 c1 07 02 a3 01 "x" a1 01 ff`,
+		"name of property":   `00 53 74 c1 05 02 a1 01 ff 41`,
+		"text of property":   `00 53 74 c1 07 02 a1 01 "p" a1 01 ff`,
+		"text of body":       `00 53 77 a1 01 ff`,
+	} {
+		var m amqp.Message
+		require.NoError(t, m.UnmarshalBinary(encoded(t, message)), rule)
+		for _, v := range []View{Consumer{}.ViewRaw(parseRaw(t, encoded(t, message)), sentAt()), {Message: &m}} {
+			_, _, err := v.Parts()
+			require.Error(t, err, rule)
+		}
+	}
+}
+
+func TestPartsKeepADelayFromTimestampZero(t *testing.T) {
+	s, m, err := View{Message: &amqp.Message{
+		Annotations: amqp.Annotations{AnnotationDeliveryDelay: int64(9000)},
+		Properties:  &amqp.MessageProperties{CreationTime: Some(time.UnixMilli(0)).pointer()},
+	}}.Parts()
+	require.NoError(t, err)
+	again, err := Editor{}.Append(nil, s, &m)
+	require.NoError(t, err)
+	require.Equal(t, int64(9000), must(Consumer{}.ViewRaw(parseRaw(t, again), sentAt()).DeliveryTime()))
+}
+
+func TestStringsOfPartsNeverChange(t *testing.T) {
+	encoded := must(Editor{}.Append(nil, Stamp{UserID: "ann"}, &Message{Type: Some("order"), Properties: []Entry{{"b", ValueOf("", []byte{1})}, {"s", "north"}}}))
+	s, m, err := Consumer{}.ViewRaw(parseRaw(t, encoded), sentAt()).Parts()
+	require.NoError(t, err)
+	b := must(ValueOf("", m.Properties[0].Value).Bytes())
+	clear(b[:cap(b)])
+	clear(encoded)
+	require.Equal(t, "ann", s.UserID)
+	require.Equal(t, Some("order"), m.Type)
+	require.Equal(t, Entry{"s", "north"}, m.Properties[1])
+}
+
+// isWord is only a shortcut: the Editor's rules must agree with it.
+func TestWordsArePlainNames(t *testing.T) {
+	for _, name := range []string{"a", "orderId", "order_id", "line2"} {
+		require.True(t, isWord(name), name)
+	}
+	for _, stem := range []string{"", "a", "a_", "DOT_", "a_DOT", "a_HYPHEN", "MSType", "ULL"} {
+		for c := range 256 {
+			for _, name := range []string{stem + string([]byte{byte(c)}), string([]byte{byte(c)}) + stem} {
+				require.True(t, !isWord(name) || isPlainName(name), "%q", name)
+			}
+		}
+	}
+}
+
+// go-amqp writes these types, though it never decodes to them.
+func TestAppendWritesGoAMQPsOwnTypes(t *testing.T) {
+	for _, value := range []any{
+		amqp.Annotations{"name": "v"}, amqp.Annotations{amqp.Symbol("name"): "v"}, amqp.Annotations{int64(7): "v"},
+		map[amqp.Symbol]any{"name": int32(1)},
+	} {
+		applied := &amqp.Message{Annotations: amqp.Annotations{"x-opt-a": value}}
+		require.NoError(t, Stamp{}.Apply(applied))
+		appended, err := Editor{}.Append(nil, Stamp{}, &Message{Annotations: []Entry{{"x-opt-a", value}}})
+		require.NoError(t, err, "%T", value)
+		content := func(encoded []byte) []byte {
+			r := wire.NewReader(must(parseRaw(t, encoded).Annotation("x-opt-a")))
+			r.Map() // go-amqp always uses the long form
+			return r.Remaining()
+		}
+		require.Equal(t, content(must(applied.MarshalBinary())), content(appended), "%#v", value)
+	}
+	_, err := Editor{}.Append(nil, Stamp{}, &Message{Annotations: []Entry{{"x-opt-a", amqp.Annotations{"k": 1, amqp.Symbol("k"): 2}}}})
+	require.ErrorContains(t, err, "set twice")
+
+	endless := amqp.Annotations{}
+	endless["self"] = map[amqp.Symbol]any{"self": endless}
+	_, err = Editor{}.Append(nil, Stamp{}, &Message{Body: Body{Value: endless}})
+	require.ErrorIs(t, err, wire.ErrTooDeep)
+}
+
+func TestBothWaysRefuseTheSameKeys(t *testing.T) {
+	for _, value := range []any{
+		amqp.Annotations{"é": 1}, amqp.Annotations{"a": 1, amqp.Symbol("a"): 2}, amqp.Annotations{1.5: 1},
+		amqp.Annotations{7: 1, int64(7): 2}, map[any]any{7: 1, int64(7): 2}, map[any]any{uint(7): 1, uint64(7): 2},
+	} {
+		assert.Error(t, Stamp{}.Apply(&amqp.Message{Value: value}), "%#v", value)
+		_, err := Editor{}.Append(nil, Stamp{}, &Message{Body: Body{Value: value}})
+		assert.ErrorContains(t, err, "key of the body", "%#v", value)
+	}
+}
+
+func TestBothViewsReadSymbolKeysOfAMap(t *testing.T) {
+	for _, value := range []any{map[amqp.Symbol]any{"a": true}, amqp.Annotations{"a": true}, map[any]any{amqp.Symbol("a"): true}} {
+		m := &amqp.Message{Annotations: amqp.Annotations{AnnotationMessageKind: int8(MapMessage)}, Value: value}
+		for _, v := range []View{{Message: m}, Consumer{}.ViewRaw(parseRaw(t, must(m.MarshalBinary())), time.Time{})} {
+			got, err := v.Map()
+			require.NoError(t, err, "%T", value)
+			require.Equal(t, map[string]any{"a": true}, got)
+		}
+	}
+}
+
+func TestPartsWithOnlyThePeersProperty(t *testing.T) {
+	peer := Peer{Delay: DelayProperty}
+	s := must(Producer{Peer: peer, DeliveryDelay: time.Second}.Stamp(sentAt(), ID{}))
+	_, m, err := Consumer{Peer: peer}.ViewRaw(parseRaw(t, must(Editor{}.Append(nil, s, NewText("x")))), sentAt()).Parts()
+	require.NoError(t, err)
+	require.Nil(t, m.Properties)
+}
+
+// The usual message has a body of 256 bytes and three properties.
+const usualBytes, usualEntries = 256, 3
+
+// scaledMessages returns messages that each have one part at n times its usual size.
+func scaledMessages(n int) map[string]*amqp.Message {
+	text := strings.Repeat("ab é c/", n*usualBytes/8)
+	entries, annotations := map[string]any{}, amqp.Annotations{}
+	for i := range n * usualEntries {
+		entries[fmt.Sprintf("p%06d", i)] = "value"
+		annotations[fmt.Sprintf("x-opt-%06d", i)] = "value"
+	}
+	kind := func(k MessageKind) amqp.Annotations { return amqp.Annotations{AnnotationMessageKind: int8(k)} }
+	return map[string]*amqp.Message{
+		"text":          {Value: text},
+		"Latin-1":       {Data: [][]byte{[]byte(text)}, Properties: &amqp.MessageProperties{ContentType: Some("text/plain; charset=iso-8859-1").pointer()}},
+		"data sections": {Data: slices.Repeat([][]byte{make([]byte, usualBytes)}, n)},
+		"map":           {Value: entries, Annotations: kind(MapMessage)},
+		"stream":        {Sequence: slices.Repeat([][]any{{"a", true, 1.5}}, n), Annotations: kind(StreamMessage)},
+		"object":        {Value: slices.Repeat([]any{map[string]any{"a": []string{"b", "c"}}}, n), Annotations: kind(ObjectMessage)},
+		"properties":    {Value: "x", ApplicationProperties: entries},
+		"annotations":   {Value: "x", Annotations: annotations},
+		"long fields": {Value: "x", ApplicationProperties: map[string]any{"p": text},
+			Properties: &amqp.MessageProperties{MessageID: []byte(text), CorrelationID: text, To: &text, ReplyTo: &text, GroupID: &text}},
+	}
+}
+
+func errorOnly[T any](_ T, err error) error { return err }
+
+// messageOperations returns the readers and writers of a whole message.
+func messageOperations(tb testing.TB, m *amqp.Message) map[string]func() error {
+	now := time.UnixMilli(1e12)
+	encoded, err := m.MarshalBinary()
+	require.NoError(tb, err)
+	var raw RawMessage
+	require.NoError(tb, raw.Parse(encoded))
+	stamp, parts, err := Consumer{}.ViewRaw(&raw, now).Parts()
+	require.NoError(tb, err)
+	selector, err := ParseSelector("p LIKE '%a_ _ d%' OR JMSMessageID = 'x' OR absent > 1")
+	require.NoError(tb, err)
+	forwarder := Forwarder{From: ActiveMQ(), To: RabbitMQ()}
+	change := Change{Annotations: parts.Annotations, ApplicationProperties: parts.Properties}
+
+	operations := map[string]func() error{
+		"Parse":            func() error { return new(RawMessage).Parse(encoded) },
+		"GroupKey":         func() error { return errorOnly(raw.GroupKey("p")) },
+		"Check":            func() error { Check(encoded, Peer{}); return nil },
+		"CheckMessage":     func() error { return errorOnly(CheckMessage(m, ActiveMQ())) },
+		"Append":           func() error { return errorOnly(Editor{EscapePropertyNames: true}.Append(nil, stamp, &parts)) },
+		"AppendExplicit":   func() error { return errorOnly(AppendExplicit(nil, encoded, Persistent)) },
+		"Change":           func() error { return errorOnly(change.AppendTo(nil, &raw)) },
+		"Forwarder.Append": func() error { return errorOnly(forwarder.Append(nil, encoded, now)) },
+		"Forward":          func() error { return errorOnly(forwarder.Forward(m, now)) },
+		"Prepare":          func() error { m := *m; return errorOnly(Producer{}.Prepare(&m, now)) },
+		"SetProperties":    func() error { return Editor{}.SetProperties(new(amqp.Message), m.ApplicationProperties) },
+	}
+	for name, read := range map[string]func(View) error{
+		"Parts":         func(v View) error { _, _, err := v.Parts(); return err },
+		"body":          copyBodyByKind,
+		"PropertyNames": func(v View) error { return errorOnly(v.PropertyNames()) },
+		"Evaluate":      func(v View) error { return errorOnly(selector.Evaluate(v)) },
+		"LogValue":      func(v View) error { v.LogValue(); return nil },
+		"properties as JSON": func(v View) (err error) {
+			for _, value := range v.ApplicationProperties() {
+				err = errors.Join(err, errorOnly(value.MarshalJSON()))
+			}
+			return err
+		},
+	} {
+		operations["View "+name] = func() error { return read(Consumer{}.View(m, now)) }
+		operations["ViewRaw "+name] = func() error { return read(Consumer{}.ViewRaw(&raw, now)) }
+	}
+	return operations
+}
+
+// copyBodyByKind reads a body with the method for its kind, and sets it on a new message.
+func copyBodyByKind(v View) error {
+	var m amqp.Message
+	switch kind, _ := v.Kind(); kind {
+	case TextMessage:
+		text, err := v.Text()
+		return errors.Join(err, Editor{}.SetText(&m, text.Or("")))
+	case MapMessage:
+		values, err := v.Map()
+		return errors.Join(err, Editor{}.SetMap(&m, values))
+	case StreamMessage:
+		values, err := v.Stream()
+		return errors.Join(err, Editor{}.SetStream(&m, values))
+	case ObjectMessage:
+		object, err := v.Object()
+		return errors.Join(err, Editor{}.SetObject(&m, object))
+	}
+	data, err := v.Bytes()
+	Editor{}.SetBytes(&m, data)
+	return err
+}
+
+// scaledOperations returns the readers and writers, with inputs of n times the usual size.
+func scaledOperations(tb testing.TB, n int) map[string]func() error {
+	name := strings.Repeat("a-b.c", 4*n)
+	id := "ID:AMQP_BINARY:" + strings.Repeat("AB", 16*n)
+	selector := strings.Repeat("a = 1 AND b IN ('x', 'y') OR ", n) + "c"
+	fields := append(wire.AppendString(nil, name), 0x43, 0x41) // name, handle, role [amqp 2.7.3]
+	attach := binary.BigEndian.AppendUint32([]byte{0, 0x53, 0x12, 0xd0}, uint32(4+len(fields)))
+	attach = append(binary.BigEndian.AppendUint32(attach, 3), fields...)
+	operations := map[string]func() error{
+		"ParseID":       func() error { return errorOnly(ParseID(id)) },
+		"ParseSelector": func() error { return errorOnly(ParseSelector(selector)) },
+		"ParseAttach":   func() error { return errorOnly(ParseAttach(attach)) },
+		"EscapePropertyName and back": func() error {
+			escaped, err := EscapePropertyName(name)
+			UnescapePropertyName(escaped)
+			return err
+		},
+		"Address and back": func() error {
+			address, err := RabbitMQ().Address(Queue.Named(selector))
+			RabbitMQ().Destination(address, Queue, Queue)
+			return err
+		},
+		"Destination.Set": func() error { return json.Unmarshal([]byte(`"queue://`+name+`"`), new(Destination)) },
+	}
+	for part, m := range scaledMessages(n) {
+		for name, operation := range messageOperations(tb, m) {
+			operations[name+"/"+part] = operation
+		}
+	}
+	return operations
+}
+
+// Ten times the input allocates ten times the memory if an operation is linear, and a hundred times
+// if it is quadratic. The bound leaves room for slices and maps, which grow in steps.
+func TestMemoryGrowsLinearly(t *testing.T) {
+	allocated := func(name string, operation func() error) uint64 {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		err := operation()
+		runtime.ReadMemStats(&after)
+		assert.NoError(t, err, name)
+		return after.TotalAlloc - before.TotalAlloc
+	}
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // as in testing.AllocsPerRun
+	n := testsize.Pick(10, 100)
+	small, large := scaledOperations(t, n), scaledOperations(t, 10*n)
+	for name := range small {
+		assert.Less(t, allocated(name, large[name]), 30*allocated(name, small[name])+64<<10, name)
+	}
+}
+
+func TestPropertyNamesReadAFieldOnce(t *testing.T) {
+	const n = 200
+	pair := wire.AppendNull(wire.AppendString(nil, "JMS_AMQP_TYPED_ENCODING"))
+	msg := wire.AppendMap(wire.AppendDescriptor(nil, uint64(SectionApplicationProperties)), n, bytes.Repeat(pair, n))
+	v := Consumer{}.ViewRaw(parseRaw(t, append(msg, strings.Repeat("\x00\x53\x75\xa0\x00", n)...)), sentAt())
+	require.Less(t, testing.AllocsPerRun(1, func() { must(v.PropertyNames()) }), 2.0*n, "each reading of the body allocates")
 }
