@@ -40,11 +40,16 @@ func allocs(t *testing.T, most float64, what string, f func()) {
 	}
 }
 
+// raceEnabled reports whether the race detector is on. sync.Pool then drops objects at random.
+func raceEnabled() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+}
+
 // raceAllocs returns 1 if the race detector is on, for the few functions that then allocate once
 // more.
 func raceAllocs() float64 {
-	info, ok := debug.ReadBuildInfo()
-	if ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+	if raceEnabled() {
 		return 1
 	}
 	return 0

@@ -813,7 +813,7 @@ func TestParseAttach(t *testing.T) {
 // An attach costs memory in proportion to its bytes, whatever it claims to hold.
 func TestParseAttachMemory(t *testing.T) {
 	most := 30 // bytes for a byte
-	if raceEnabled {
+	if raceEnabled() {
 		most = 40 // -race allocates more
 	}
 	attach := func(filters, capabilities []byte) []byte {

@@ -282,7 +282,7 @@ func TestSelectorAllocates(t *testing.T) {
 			// Measured apart: with -race, what sync.Pool drops in two calls averages one allocation.
 			n := testing.AllocsPerRun(200, func() { s.Matches(v) }) +
 				testing.AllocsPerRun(200, func() { s.Matches(Consumer{}.ViewRaw(raw, time.Time{})) })
-			if raceEnabled && raw == withID { // needs pooled scratch space
+			if raceEnabled() && raw == withID { // needs pooled scratch space
 				continue
 			}
 			require.Zero(t, n, text)

@@ -1,5 +1,0 @@
-//go:build !race
-
-package amqpjms
-
-const raceEnabled = false
