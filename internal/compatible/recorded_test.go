@@ -113,14 +113,14 @@ func contents(v reflect.Value) map[string]string {
 		case isOpt(v.Type()):
 			found[path] = "set"
 			visit(path+".Get", v.MethodByName("Get").Call(nil)[0])
-		case v.Kind() == reflect.Struct && v.Type().Field(0).IsExported():
+		case v.Type() == reflect.TypeFor[amqpjms.ID](), v.Type() == reflect.TypeFor[amqpjms.Selector]():
+			found[path] = fmt.Sprint(v)
+		case v.Kind() == reflect.Struct:
 			for i := range v.NumField() {
 				if f := v.Type().Field(i); f.IsExported() {
 					visit(path+"."+f.Name, v.Field(i))
 				}
 			}
-		case v.Kind() == reflect.Struct: // an ID or a Selector
-			found[path] = fmt.Sprint(v)
 		case v.Kind() == reflect.Slice:
 			for i := range v.Len() {
 				visit(fmt.Sprintf("%s[%d]", path, i), v.Index(i))
