@@ -169,7 +169,7 @@ func TestCutBytesAreAnError(t *testing.T) {
 
 func TestStaleInAnySend(t *testing.T) {
 	for _, p := range brokerProperties {
-		found := slices.Contains(staleInAnySend(), p) && len(p.name) >= shortestStale
+		found := slices.Contains(staleInAnySend(), p)
 		assert.Equal(t, p.staleAfter < wasRedirected, found, p.name)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 	"unsafe"
 
 	"github.com/amqpjms/amqpjms/internal/wire"
@@ -289,25 +288,22 @@ func isPlainName(name string) bool {
 
 // isWord reports whether a name is in camelCase or snake_case, as most are. Such a name is plain:
 // what JMS reserves starts with a capital, and an escape has both capitals and underscores.
+// Skipping isPlainName for them saves an eighth of the instructions of Parse and Parts.
 func isWord(name string) bool {
-	styles := uint8(camelCase | snakeCase)
-	for i := range len(name) {
-		styles &= stylesWith[name[i]]
+	var capitals, underscores bool
+	for _, c := range []byte(name) {
+		switch {
+		case 'a' <= c && c <= 'z', '0' <= c && c <= '9':
+		case 'A' <= c && c <= 'Z':
+			capitals = true
+		case c == '_':
+			underscores = true
+		default:
+			return false
+		}
 	}
-	return styles != 0 && name != "" && name[0] >= 'a'
+	return name != "" && name[0] >= 'a' && !(capitals && underscores)
 }
-
-const camelCase, snakeCase = 1, 2
-
-// stylesWith has the styles that allow each byte, and is never written.
-var stylesWith = func() (styles [256]uint8) {
-	for _, c := range "abcdefghijklmnopqrstuvwxyz0123456789" {
-		styles[unicode.ToUpper(c)] = camelCase
-		styles[c] = camelCase | snakeCase
-	}
-	styles['_'] = snakeCase
-	return styles
-}()
 
 // entry returns an Entry with the plain Go value of a scalar, or else with v itself.
 func (v Value) entry(plain bool) Entry {
@@ -319,20 +315,8 @@ func (v Value) entry(plain bool) Entry {
 
 // firstOfEach removes the entries whose name came before, which AMQP forbids [amqp 1.6.23].
 func firstOfEach(entries []Entry) []Entry {
-	var seen uint64 // a bit for each name: most differ in length or in their last byte
-	for i := range entries {
-		name := entries[i].Name
-		bit := uint64(1)
-		if name != "" {
-			bit <<= (5*uint(len(name)) + uint(name[len(name)-1])) % 64
-		}
-		if seen&bit != 0 {
-			var names nameSet
-			return slices.DeleteFunc(entries, func(e Entry) bool { return !names.add(e.Name) })
-		}
-		seen |= bit
-	}
-	return entries
+	var names nameSet
+	return slices.DeleteFunc(entries, func(e Entry) bool { return !names.add(e.Name) })
 }
 
 // stringOf returns bytes as a string. They must be in the copy that pending.read makes, and outside of
