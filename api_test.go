@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -39,27 +40,32 @@ func without(lines, others []string) string {
 func TestFilesUseThoseAbove(t *testing.T) {
 	b, err := os.ReadFile("CONTRIBUTING.md")
 	require.NoError(t, err)
+	_, table, found := strings.Cut(string(b), "| layer | families |")
+	require.True(t, found, "CONTRIBUTING.md has a table of layers")
+	table, _, _ = strings.Cut(table, "\n\n")
+	layerOf := map[string]int{} // by family
+	for layer, row := range strings.Split(table, "\n")[2:] {
+		for family := range strings.FieldsSeq(strings.ReplaceAll(strings.Split(row, "|")[2], "`", "")) {
+			require.FileExists(t, family+".go")
+			layerOf[family] = layer
+		}
+	}
+
+	sources, err := filepath.Glob("*.go")
+	require.NoError(t, err)
 	place := map[string]int{}
 	var files []*ast.File
 	fset := token.NewFileSet()
-	layer := 0
-	for line := range strings.Lines(string(b)) {
-		cells := strings.Split(line, "|")
-		if len(cells) < 4 || !strings.HasSuffix(cells[2], ".go` ") {
+	for _, name := range sources {
+		if strings.HasSuffix(name, "_test.go") {
 			continue
 		}
-		if strings.TrimSpace(cells[1]) != "" {
-			layer++
-		}
-		name := strings.Trim(cells[2], "` ")
+		family, _, _ := strings.Cut(strings.TrimSuffix(name, ".go"), "_")
+		require.Contains(t, layerOf, family, "CONTRIBUTING.md lists the family of %s", name)
 		file, err := parser.ParseFile(fset, name, nil, parser.SkipObjectResolution)
 		require.NoError(t, err)
-		place[name], files = layer, append(files, file)
+		place[name], files = layerOf[family], append(files, file)
 	}
-	sources, err := filepath.Glob("*.go")
-	require.NoError(t, err)
-	sources = slices.DeleteFunc(sources, func(name string) bool { return strings.HasSuffix(name, "_test.go") })
-	require.Len(t, sources, len(files), "CONTRIBUTING.md lists every file")
 
 	uses := map[*ast.Ident]types.Object{}
 	conf := types.Config{Importer: emptyPackages{}, Error: func(error) {}} // imports do not matter
@@ -71,7 +77,7 @@ func TestFilesUseThoseAbove(t *testing.T) {
 		}
 		n++
 		from, to := fset.Position(id.Pos()), fset.Position(used.Pos())
-		require.GreaterOrEqual(t, place[from.Filename], place[to.Filename], "%v uses %s of %s, which is below it", from, id.Name, to.Filename)
+		assert.GreaterOrEqual(t, place[from.Filename], place[to.Filename], "%v uses %s of %s, which is below it", from, id.Name, to.Filename)
 	}
 	require.Greater(t, n, 1000)
 }
