@@ -43,10 +43,9 @@ func (c *Client) published(to Destination, err error) error {
 	return err
 }
 
-// isUnroutable reports whether no queue took a message. RabbitMQ then releases it; from other peers a
-// release means a failure.
+// isUnroutable reports whether no queue took a message.
 func (c *Client) isUnroutable(err error) bool {
-	return errors.Is(err, ErrReleased) && c.last().peer.isRabbitMQ()
+	return errors.Is(err, ErrReleased) && c.last().peer.releasesUnroutable()
 }
 
 // Forward sends a received message to a destination by the rules of [Forwarder.Append]. It keeps its

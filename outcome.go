@@ -117,3 +117,20 @@ func (p Peer) RetryLater(at time.Time) (*amqp.ModifyMessageOptions, error) {
 	}
 	return &amqp.ModifyMessageOptions{DeliveryFailed: true, Annotations: amqp.Annotations{AnnotationDeliveryTime: at.UnixMilli()}}, nil
 }
+
+// rejection returns the error of the rejected outcome for a message that failed.
+func (p *Peer) rejection(cause error) *amqp.Error {
+	e := &amqp.Error{Condition: amqp.ErrCondInternalError, Description: summary(cause)}
+	if p.readsRejectionInfo() { // go-amqp writes the keys as strings, for which Broker-J closes the connection
+		e.Condition, e.Info = "com.microsoft:dead-letter", map[string]any{propertyDeadLetterReason: e.Description}
+	}
+	return e
+}
+
+// expiredOutcome returns the outcome of an expired message, which is that of Qpid JMS.
+func (p *Peer) expiredOutcome() Outcome {
+	if p.defersUndeliverable() {
+		return ModifiedFailed
+	}
+	return ModifiedUndeliverableHere
+}

@@ -1,7 +1,5 @@
 package amqpjms
 
-import "github.com/Azure/go-amqp"
-
 // Names of the predefined peers.
 const (
 	productArtemis    = "ActiveMQ Artemis"
@@ -26,25 +24,21 @@ func (p *Peer) checksUserID() bool {
 	return p.isRabbitMQ() || p.Product == productBrokerJ
 }
 
-// rejection returns the error of the rejected outcome for a message that failed.
-func (p *Peer) rejection(cause error) *amqp.Error {
-	e := &amqp.Error{Condition: amqp.ErrCondInternalError, Description: summary(cause)}
-	if p.Product == productServiceBus { // go-amqp writes the keys as strings, for which Broker-J closes the connection
-		e.Condition, e.Info = "com.microsoft:dead-letter", map[string]any{propertyDeadLetterReason: e.Description}
-	}
-	return e
-}
-
-// expiredOutcome returns the outcome of an expired message, which is that of Qpid JMS.
-func (p *Peer) expiredOutcome() Outcome {
-	if p.Product == productServiceBus { // would defer it
-		return ModifiedFailed
-	}
-	return ModifiedUndeliverableHere
-}
-
 // countsReleases reports whether a release may count toward a limit of deliveries, as on RabbitMQ's
 // quorum queues before 4.3.
 func (p *Peer) countsReleases() bool {
 	return p.isRabbitMQ() && !p.RetriesLater // which only 4.3 can
 }
+
+// readsRejectionInfo reports whether the peer takes a dead letter's reason from the rejection's info.
+func (p *Peer) readsRejectionInfo() bool { return p.Product == productServiceBus }
+
+// defersUndeliverable reports whether the peer hides a message that is modified as undeliverable here.
+func (p *Peer) defersUndeliverable() bool { return p.Product == productServiceBus }
+
+// dropsUndeliverable reports whether the peer treats such a message as rejected.
+func (p *Peer) dropsUndeliverable() bool { return p.isRabbitMQ() }
+
+// releasesUnroutable reports whether the peer releases a message that no queue takes. From other peers
+// a release means a failure.
+func (p *Peer) releasesUnroutable() bool { return p.isRabbitMQ() }

@@ -206,7 +206,7 @@ func (w *Workers) returns(o Outcome) bool {
 	case o == Rejected:
 		return c.Peer.RequeuesRejected
 	case o == ModifiedUndeliverableHere:
-		return !c.Peer.isRabbitMQ() // which drops it
+		return !c.Peer.dropsUndeliverable()
 	}
 	return true
 }
