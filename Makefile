@@ -6,7 +6,7 @@
 # race         runs the tests with the race detector
 # test-long    runs property tests at full size, builds for other platforms, and gives each fuzz
 #              target FUZZ inputs
-# staticcheck  checks the files that the last release does not have
+# staticcheck  runs staticcheck; .ci/staticcheck says which old lines are exempt
 # compatible   checks that programs written for a release still compile
 # lint         runs staticcheck and govulncheck, which needs the Go vulnerability database
 #
