@@ -10,7 +10,6 @@ import (
 	"net"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/Azure/go-amqp"
@@ -57,19 +56,21 @@ type Client struct {
 	endpoints []endpoint
 	requests  sync.Map  // has a key for each ID that a Request waits for
 	buffers   sync.Pool // of *[]byte, for encoding
+	sends     sendCounts
 
 	// Close first ends consuming and then, when the handlers have finished, life.
 	life, consuming context.Context
 	end             context.CancelCauseFunc
 	stopConsuming   func()
 	consumers       sync.WaitGroup // calls of Consume
-	consumerCount   atomic.Int64
 	maintainer      sync.WaitGroup
 
 	mu            sync.Mutex    // guards the fields below
 	conn          *connection   // the last one, which may be lost
 	replaced      chan struct{} // closed when conn is replaced
 	outage        error         // why the last attempt to connect failed
+	reconnects    int64
+	monitors      []*monitor // of the calls of Consume
 	subscriptions map[subscriptionKey]*subscription
 }
 
@@ -126,6 +127,7 @@ func (c *Client) reconnect(first int, pause *retryPause) *connection {
 		conn, err := c.connect(c.life, first)
 		c.mu.Lock()
 		if c.outage = err; err == nil {
+			c.reconnects++
 			close(c.replaced)
 			c.conn, c.replaced = conn, make(chan struct{})
 		}
@@ -134,7 +136,7 @@ func (c *Client) reconnect(first int, pause *retryPause) *connection {
 		case err == nil:
 			c.log.Info("amqpjms: connected again", "address", c.endpoints[conn.endpoint].address)
 			return conn
-		case errors.Is(err, errUnauthorized):
+		case errors.Is(err, ErrUnauthorized):
 			c.log.Error("amqpjms: no longer reconnecting", "error", err)
 			c.end(err)
 		case c.life.Err() == nil:

@@ -97,8 +97,8 @@ func (c *Client) claim(from Consumer, exclusive bool) (n int, release func(), er
 
 // attachUntilDone attaches a consumer and calls use, again and again, until use reports that it
 // is done, the peer refuses the link for good, or ctx ends. Until leaving ends, it waits for
-// the peer to confirm the end of each link.
-func (c *Client) attachUntilDone(ctx, leaving context.Context, from Consumer, o *ConsumeOptions, use func(*connection, Consumer, *OpenConsumer) (done bool, err error)) error {
+// the peer to confirm the end of each link. It reports nil for each attach, and the reason of each loss.
+func (c *Client) attachUntilDone(ctx, leaving context.Context, from Consumer, o *ConsumeOptions, report func(error), use func(*connection, Consumer, *OpenConsumer) (done bool, err error)) error {
 	n, release, err := c.claim(from, false)
 	if err != nil {
 		return err
@@ -119,7 +119,9 @@ func (c *Client) attachUntilDone(ctx, leaving context.Context, from Consumer, o 
 		if err == nil {
 			since := time.Now()
 			var done bool
+			report(nil)
 			done, err = use(k, from, open)
+			report(err)
 			leave(leaving)
 			if done {
 				return err
@@ -129,6 +131,7 @@ func (c *Client) attachUntilDone(ctx, leaving context.Context, from Consumer, o 
 		} else if ctx.Err() == nil && !k.lost() && isRefusal(err, existed) {
 			return fmt.Errorf("amqpjms: consume from %v: %w", from.Destination, err)
 		}
+		report(err)
 		if ctx.Err() == nil && !k.lost() {
 			c.log.WarnContext(ctx, "amqpjms: consumer detached, will retry", "source", from.Destination.String(), "error", err)
 			pause.wait(ctx)

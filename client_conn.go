@@ -32,6 +32,8 @@ const errAttachUnanswered = reason("the peer did not answer the attach")
 type connection struct {
 	client    *Client
 	endpoint  int
+	address   string        // host and port
+	roundTrip time.Duration // as measured while connecting
 	amqp      *amqp.Conn
 	transport *transport.Conn
 	peer      Peer
@@ -58,6 +60,7 @@ func newConnection(c *Client, endpoint int, conn *amqp.Conn, t *transport.Conn) 
 		peer, _ = DetectPeer(conn.Properties(), t.Peer().Capabilities...)
 	}
 	k := &connection{client: c, endpoint: endpoint, amqp: conn, transport: t, peer: cmp.Or(c.options.Peer, peer), senders: map[Destination]*sender{}}
+	k.address = c.endpoints[endpoint].address
 	k.probes = cmp.Or(peer.Product, k.peer.Product) == productActiveMQ && !c.options.AssumeScheduler
 	k.sessions = make(chan struct{}, min(t.Peer().Sessions, int(cmp.Or(c.options.Conn.MaxSessions, math.MaxUint16))))
 	k.receiving = make(chan struct{}, max(cap(k.sessions)-1, 1))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -44,7 +45,7 @@ type ConsumeOptions struct {
 const defaultHeld = 256
 
 // Permanent marks a handler's error as one that retrying cannot cure, so that [Client.Consume] gives
-// the message up at once. The result wraps err, and is nil if err is.
+// the message up at once. The result wraps err and matches [ErrPermanent]. It is nil if err is.
 func Permanent(err error) error {
 	if err == nil {
 		return nil
@@ -54,7 +55,8 @@ func Permanent(err error) error {
 
 type permanentError struct{ error }
 
-func (e *permanentError) Unwrap() error { return e.error }
+func (e *permanentError) Unwrap() error        { return e.error }
+func (e *permanentError) Is(target error) bool { return target == ErrPermanent }
 
 // Consume handles the messages of a consumer at least once, each group in order, until ctx ends or the
 // Client is closed; then it returns nil. It attaches again after any loss. o may be nil.
@@ -71,41 +73,50 @@ func (c *Client) Consume(ctx context.Context, from Consumer, o *ConsumeOptions, 
 	if handle == nil {
 		return invalid("handler", "nil", "want a function")
 	}
-	if !c.addConsumer() {
-		return cmp.Or(context.Cause(c.life), errClientClosed)
+	m, err := c.addConsumer(from)
+	if err != nil {
+		return err
 	}
-	defer c.consumers.Done()
-	defer c.consumerCount.Add(-1)
-	if most := max(cap(c.last().receiving)-1, 1); c.consumerCount.Add(1) > int64(most) { // one is for replies
-		return invalid("consumer", from.Destination.String(), fmt.Sprintf("the connection has sessions for %d consumers: dial another Client", most))
-	}
+	defer c.removeConsumer(m)
 	canceled := ctx.Done()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.consuming, cancel)()
 
-	err := c.attachUntilDone(ctx, c.life, from, &options, func(k *connection, from Consumer, open *OpenConsumer) (bool, error) {
+	err = c.attachUntilDone(ctx, c.life, from, &options, m.report, func(k *connection, from Consumer, open *OpenConsumer) (bool, error) {
 		if options.Attached != nil {
 			options.Attached()
 		}
 		s := &consumption{conn: k, options: &options, workers: options.workers(from), canceled: canceled}
 		return s.run(ctx, open.Receiver, handle)
 	})
-	if errors.Is(err, errClientClosed) || errors.Is(err, ctx.Err()) && !errors.Is(err, ErrGraceOverrun) && !errors.Is(err, errUnauthorized) {
+	if errors.Is(err, errClientClosed) || errors.Is(err, ctx.Err()) && !errors.Is(err, ErrGraceOverrun) && !errors.Is(err, ErrUnauthorized) {
 		return nil
 	}
 	return err
 }
 
-// addConsumer counts a call of Consume, unless the Client is closing.
-func (c *Client) addConsumer() bool {
+// addConsumer registers a call of Consume, unless the Client is closing or has no session for it.
+func (c *Client) addConsumer(from Consumer) (*monitor, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.consuming.Err() != nil {
-		return false
+		return nil, cmp.Or(context.Cause(c.life), errClientClosed)
 	}
+	if most := max(cap(c.conn.receiving)-1, 1); len(c.monitors) >= most { // one is for replies
+		return nil, invalid("consumer", from.Destination.String(), fmt.Sprintf("the connection has sessions for %d consumers: dial another Client", most))
+	}
+	m := &monitor{from: from, err: errors.New("not attached yet")}
+	c.monitors = append(c.monitors, m)
 	c.consumers.Add(1)
-	return true
+	return m, nil
+}
+
+func (c *Client) removeConsumer(m *monitor) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.monitors = slices.DeleteFunc(c.monitors, func(other *monitor) bool { return other == m })
+	c.consumers.Done()
 }
 
 func (o *ConsumeOptions) workers(from Consumer) *Workers {
@@ -201,7 +212,7 @@ func (s *consumption) view(envelope *amqp.Message) (View, error) {
 
 func (s *consumption) failed(ctx context.Context, d *delivery, err error) decision {
 	log, attempt := s.workers.log(d), d.retries+1
-	curable := d.err == nil && !errors.As(err, new(*permanentError))
+	curable := d.err == nil && !errors.Is(err, ErrPermanent)
 	switch {
 	case errors.Is(d.err, errAborted):
 		return settleAs(Accepted)

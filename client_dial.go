@@ -21,10 +21,7 @@ import (
 // connectLimit is how long one URL may take to answer.
 const connectLimit = 15 * time.Second
 
-const (
-	errUnauthorized  = reason("the broker refused the credentials")
-	errClientIDInUse = reason("the client id is in use")
-)
+const errClientIDInUse = reason("the client id is in use")
 
 // configure checks the options, and sets them with their defaults.
 func (c *Client) configure(first string, o ClientOptions) error {
@@ -129,15 +126,18 @@ func (c *Client) open(ctx context.Context, i int) (*connection, error) {
 	}
 	conn, err := amqp.NewConn(goamqp.HideDeadline(ctx), t, &o)
 	if err == nil {
-		if err = confirm(ctx, conn); err == nil {
-			return newConnection(c, i, conn, t), nil
+		var roundTrip time.Duration
+		if roundTrip, err = confirm(ctx, conn); err == nil {
+			k := newConnection(c, i, conn, t)
+			k.roundTrip = roundTrip
+			return k, nil
 		}
 	}
 	t.Abort()
 	var remote *amqp.Error
 	switch {
 	case t.Peer().Unauthorized || isCondition(err, amqp.ErrCondUnauthorizedAccess):
-		return nil, fmt.Errorf("%w at %s: %w", errUnauthorized, e.address, err)
+		return nil, fmt.Errorf("%w at %s: %w", ErrUnauthorized, e.address, err)
 	case errors.As(err, &remote) && fmt.Sprint(remote.Info["invalid-field"]) == "container-id":
 		return nil, fmt.Errorf("%w at %s: %w", errClientIDInUse, e.address, err)
 	}
@@ -163,14 +163,18 @@ func (c *Client) socket(ctx context.Context, e *endpoint) (net.Conn, error) {
 	return secured, nil
 }
 
-// confirm begins and ends a session, as brokers refuse a connection only after they have opened it.
-func confirm(ctx context.Context, conn *amqp.Conn) error {
+// confirm begins and ends a session, as brokers refuse a connection only after they have opened it. It
+// returns the shorter of the two round trips.
+func confirm(ctx context.Context, conn *amqp.Conn) (time.Duration, error) {
 	if err := openingError(ctx, conn); err != nil {
-		return err
+		return 0, err
 	}
+	start := time.Now()
 	session, err := goamqp.NewSession(ctx, conn)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	return session.Close(ctx)
+	begun := time.Now()
+	err = session.Close(ctx)
+	return min(begun.Sub(start), time.Since(begun)), err
 }

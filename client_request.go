@@ -80,7 +80,7 @@ func (c *Client) requestBySelector(ctx context.Context, p Producer, m *Message, 
 	from := Consumer{Destination: m.ReplyTo, Selector: strings.Join(selectors, " OR ")}
 	var reply View
 	var sent bool
-	err := c.attachUntilDone(ctx, ctx, from, &ConsumeOptions{}, func(k *connection, from Consumer, o *OpenConsumer) (done bool, _ error) {
+	err := c.attachUntilDone(ctx, ctx, from, &ConsumeOptions{}, func(error) {}, func(k *connection, from Consumer, o *OpenConsumer) (done bool, _ error) {
 		if !sent {
 			_, err := c.sendMessage(ctx, p, m)
 			if sent = !errors.Is(err, ErrNotSent); !sent {

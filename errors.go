@@ -20,6 +20,8 @@ const (
 	ErrReleased       = reason("released by the peer")     // no queue took it; also matches ErrNotAccepted
 	ErrOutcomeUnknown = reason("outcome unknown")          // the message may have arrived, or arrive later
 	ErrGraceOverrun   = reason("handlers outlasted the grace")
+	ErrUnauthorized   = reason("the broker refused the credentials")
+	ErrPermanent      = reason("retrying cannot help") // see Permanent
 )
 
 // A reason is an error that can be a constant.

@@ -1,0 +1,107 @@
+package amqpjms
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/Azure/go-amqp"
+)
+
+// A Status is a snapshot of a [Client], for probes and metrics. Its counts start at Dial.
+type Status struct {
+	// Err is nil when the Client is connected, and every consumer is attached and not stalled.
+	Err error
+
+	Address    string // host and port of the connection, or of the last one
+	Reconnects int64
+
+	// These count messages by the result of sending: nil, [ErrNotSent] or [ErrOutcomeUnknown]. They
+	// include requests, replies and dead letters.
+	Sent, NotSent, Unknown int64
+
+	Consumers []ConsumerStatus // those that run now, oldest first
+}
+
+// A ConsumerStatus is a snapshot of a call of [Client.Consume]. Its counts start with that call.
+type ConsumerStatus struct {
+	Consumer Consumer // as it was passed
+
+	// Err says why the consumer is not attached, or that it is stalled: messages wait for a retry, no
+	// more can be held, and none was settled for 30 s.
+	Err error
+
+	Held    int   // messages that are received and not settled
+	Handled int64 // messages whose handler succeeded
+	Retried int64 // failures after which a message was kept for another attempt
+	GivenUp int64
+
+	Busy time.Duration // how long the oldest running handler has run
+}
+
+// Status returns the state of the Client now. It does not wait for the network or for a handler.
+func (c *Client) Status() Status {
+	c.mu.Lock()
+	k, outage, consumers := c.conn, c.outage, slices.Clone(c.monitors)
+	s := Status{Address: k.address, Reconnects: c.reconnects}
+	c.mu.Unlock()
+	s.Sent, s.NotSent, s.Unknown = c.sends.sent.Load(), c.sends.notSent.Load(), c.sends.unknown.Load()
+	down := context.Cause(c.life)
+	if down == nil && k.lost() {
+		down = fmt.Errorf("amqpjms: not connected: %w", cmp.Or(outage, k.amqp.Err(), error(&amqp.ConnError{})))
+	}
+	var errs []error
+	for _, m := range consumers {
+		consumer := m.status()
+		consumer.Err = cmp.Or(down, consumer.Err)
+		s.Consumers, errs = append(s.Consumers, consumer), append(errs, consumer.Err)
+	}
+	s.Err = cmp.Or(down, errors.Join(errs...))
+	return s
+}
+
+// sendCounts counts messages by the result of sending.
+type sendCounts struct{ sent, notSent, unknown atomic.Int64 }
+
+func (c *sendCounts) add(n int, result error) {
+	switch {
+	case result == nil:
+		c.sent.Add(int64(n))
+	case errors.Is(result, ErrOutcomeUnknown):
+		c.unknown.Add(int64(n))
+	default:
+		c.notSent.Add(int64(n))
+	}
+}
+
+// A monitor follows one call of Consume over all its attaches.
+type monitor struct {
+	from                      Consumer
+	handled, retried, givenUp atomic.Int64
+
+	mu  sync.Mutex // guards the fields below
+	err error      // why the consumer is not attached
+}
+
+// report notes that the consumer is attached, or else why it is not.
+func (m *monitor) report(err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.err = err
+}
+
+func (m *monitor) status() ConsumerStatus {
+	s := ConsumerStatus{Consumer: m.from, Handled: m.handled.Load(), Retried: m.retried.Load(), GivenUp: m.givenUp.Load()}
+	m.mu.Lock()
+	s.Err = m.err
+	m.mu.Unlock()
+	if s.Err != nil {
+		s.Err = fmt.Errorf("amqpjms: consume from %s: %w", quoteDestination(m.from.Destination), s.Err)
+	}
+	return s
+}
