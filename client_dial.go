@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"net/url"
 	"strconv"
@@ -177,4 +178,18 @@ func confirm(ctx context.Context, conn *amqp.Conn) (time.Duration, error) {
 	begun := time.Now()
 	err = session.Close(ctx)
 	return min(begun.Sub(start), time.Since(begun)), err
+}
+
+func newConnection(c *Client, endpoint int, conn *amqp.Conn, t *transport.Conn) *connection {
+	peer, known := DetectPeer(conn.Properties())
+	if !known { // what was measured of a product is more exact than what it offers
+		peer, _ = DetectPeer(conn.Properties(), t.Peer().Capabilities...)
+	}
+	k := &connection{client: c, endpoint: endpoint, amqp: conn, transport: t, peer: cmp.Or(c.options.Peer, peer), senders: map[Destination]*sender{}}
+	k.address = c.endpoints[endpoint].address
+	k.probes = cmp.Or(peer.Product, k.peer.Product) == productActiveMQ && !c.options.AssumeScheduler
+	k.sessions = make(chan struct{}, min(t.Peer().Sessions, int(cmp.Or(c.options.Conn.MaxSessions, math.MaxUint16))))
+	k.receiving = make(chan struct{}, max(cap(k.sessions)-1, 1))
+	k.ctx, k.cancel = context.WithCancel(context.Background())
+	return k
 }
