@@ -25,8 +25,22 @@ type Broker struct {
 	// Delay returns how long an accepted message is kept from its queue. It may be nil.
 	Delay func(message []byte) time.Duration
 
+	// Greet returns the answer to an open. If nil, it is the zero Greeting.
+	Greet func(Login) Greeting
+
+	// IgnoresBegin reports whether a begin gets no answer. It may be nil.
+	IgnoresBegin func(connection, channel int) bool
+
+	// Redeliver returns a message as it goes back to its queue. failed is false if it was released, or
+	// modified without delivery-failed, and true if it was unsettled when its link ended. It may be nil.
+	Redeliver func(message []byte, failed bool) []byte
+
+	// ReturnsBehind puts a message that returns behind those that returned before, and before those
+	// that were never delivered, as a quorum queue does. Otherwise it keeps its place.
+	ReturnsBehind bool
+
 	Product          string // announced in the open
-	Sessions         int    // unless it is 0, a connection that begins more is dropped
+	Sessions         int    // unless it is 0, channel-max plus one; a connection that begins more is dropped
 	UniqueIDs        bool   // refuse a container-id that is in use, as ActiveMQ does
 	RequeuesRejected bool
 	NeverSettles     bool // store received messages, but send no outcome
@@ -36,6 +50,7 @@ type Broker struct {
 	live        []*connection
 	made        int // number of temporary destinations created
 	frames      []Frame
+	logins      []Login
 	queues      map[string]*queue // by address
 	topics      map[string][]*queue
 	kept        map[string]*queue // subscriptions by key
@@ -68,6 +83,9 @@ type Answer struct {
 	NoName  bool   // omit the address of a dynamic node
 	Blocked bool   // grant a sender no credit
 	Silence bool   // do not answer
+
+	RefuseSilently bool // refuse with a null terminus and a detach without an error
+	PreSettles     bool // settle each delivery to a receiver as it is sent
 }
 
 // Accepted, Released, Rejected and Modified return delivery states for [Broker.Outcome]. Rejected

@@ -20,9 +20,16 @@ func composite(descriptor uint64, fields ...[]byte) []byte {
 	return append(binary.BigEndian.AppendUint32(b, uint32(len(fields))), items...)
 }
 
-// mapOf encodes a map with one symbol as key.
-func mapOf(key string, value []byte) []byte {
-	return wire.End(append(wire.AppendSymbol(wire.Begin(nil), key), value...), 0, wire.Map, 2)
+// Fields encodes a map from symbols to encoded values, or null if there are none.
+func Fields(entries map[string][]byte) []byte {
+	if len(entries) == 0 {
+		return wire.AppendNull(nil)
+	}
+	b := wire.Begin(nil)
+	for key, value := range entries {
+		b = append(wire.AppendSymbol(b, key), value...)
+	}
+	return wire.End(b, 0, wire.Map, 2*len(entries))
 }
 
 // fieldsOf returns the encoded fields of a composite, and the bytes after it.
@@ -79,3 +86,5 @@ func symbols(b []byte) (list []string) {
 	}
 	return list
 }
+
+func isTrue(b []byte) bool { return len(b) > 0 && b[0] == 0x41 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"io"
+	"maps"
 	"net"
 	"slices"
 
@@ -29,6 +30,7 @@ func (b *Broker) Dial() net.Conn {
 	b.mu.Lock()
 	c := &connection{broker: b, socket: there, number: b.connections, out: make(chan []byte, 1000), links: map[[2]uint32]*link{}}
 	b.connections++
+	b.logins = append(b.logins, Login{Connection: c.number})
 	b.live = append(b.live, c)
 	b.mu.Unlock()
 	out, written := c.out, make(chan struct{})
@@ -103,6 +105,9 @@ func (c *connection) frame(channel uint16, body []byte) bool {
 		if most := c.broker.Sessions; most > 0 && int(channel) >= most {
 			return false
 		}
+		if ignores := c.broker.IgnoresBegin; ignores != nil && ignores(c.number, int(channel)) {
+			break
+		}
 		c.write(channel, composite(0x11, []byte{0x60, byte(channel >> 8), byte(channel)}, wire.AppendUint(nil, 0), wire.AppendUint(nil, 1<<30), wire.AppendUint(nil, 1<<30)))
 	case 0x12:
 		c.attach(channel, fields)
@@ -140,20 +145,25 @@ func (c *connection) frame(channel uint16, body []byte) bool {
 // open answers an open, and reports whether the connection continues.
 func (c *connection) open(fields [][]byte) bool {
 	b, id := c.broker, text(at(fields, 0))
-	refused := b.UniqueIDs && slices.ContainsFunc(b.live, func(other *connection) bool { return other.container == id })
-	var channelMax, properties []byte
+	b.logins[c.number].Hostname = text(at(fields, 1))
+	var greeting Greeting
+	if b.UniqueIDs && slices.ContainsFunc(b.live, func(other *connection) bool { return other.container == id }) {
+		greeting = refusal("amqp:invalid-field", map[string][]byte{"invalid-field": wire.AppendSymbol(nil, "container-id")})
+	} else if b.Greet != nil {
+		greeting = b.Greet(b.logins[c.number])
+	}
+	var channelMax []byte
 	if b.Sessions > 0 {
 		channelMax = binary.BigEndian.AppendUint16([]byte{0x60}, uint16(b.Sessions-1))
 	}
-	if refused {
-		properties = mapOf("amqp:connection-establishment-failed", wire.AppendBoolean(nil, true))
-	} else if b.Product != "" {
-		properties = mapOf("product", wire.AppendString(nil, b.Product))
+	properties := map[string][]byte{}
+	if b.Product != "" && greeting.Close == nil {
+		properties["product"] = wire.AppendString(nil, b.Product)
 	}
-	c.write(0, composite(0x10, wire.AppendString(nil, "amqptest"), nil, nil, channelMax, nil, nil, nil, nil, nil, properties))
-	if refused {
-		info := mapOf("invalid-field", wire.AppendSymbol(nil, "container-id"))
-		c.write(0, composite(0x18, composite(0x1d, wire.AppendSymbol(nil, "amqp:invalid-field"), nil, info)))
+	maps.Copy(properties, greeting.Properties)
+	c.write(0, composite(0x10, wire.AppendString(nil, "amqptest"), nil, nil, channelMax, nil, nil, nil, nil, nil, Fields(properties)))
+	if greeting.Close != nil {
+		c.write(0, composite(0x18, greeting.Close))
 		return false
 	}
 	c.container, c.maxFrame = id, min(cmp.Or(number(at(fields, 2)), maxFrame), maxFrame)

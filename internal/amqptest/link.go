@@ -11,6 +11,7 @@ import (
 
 type link struct {
 	Attach
+	answer    Answer
 	conn      *connection
 	channel   uint16
 	from      *queue
@@ -53,9 +54,13 @@ func (c *connection) attach(channel uint16, fields [][]byte) {
 		}
 	}
 	role := wire.AppendBoolean(nil, !a.Receiver)
-	if answer.Refuse != "" {
+	if answer.Refuse != "" || answer.RefuseSilently {
+		var why []byte
+		if !answer.RefuseSilently {
+			why = Failure(answer.Refuse, nil)
+		}
 		c.write(channel, composite(0x12, at(fields, 0), at(fields, 1), role, nil, nil, nil, nil, nil, nil, wire.AppendUint(nil, 0)))
-		c.write(channel, composite(0x16, at(fields, 1), wire.AppendBoolean(nil, true), composite(0x1d, wire.AppendSymbol(nil, answer.Refuse))))
+		c.write(channel, composite(0x16, at(fields, 1), wire.AppendBoolean(nil, true), why))
 		return
 	}
 	if a.Dynamic && !answer.NoName {
@@ -78,7 +83,7 @@ func (c *connection) attach(channel uint16, fields [][]byte) {
 		}
 		source, target = composite(0x28, node, at(terminus, 1), at(terminus, 2), nil, nil, nil, nil, filter), composite(0x29)
 	}
-	l := &link{Attach: a, conn: c, channel: channel, unsettled: map[uint32]message{}}
+	l := &link{Attach: a, answer: answer, conn: c, channel: channel, unsettled: map[uint32]message{}}
 	c.links[[2]uint32{uint32(channel), a.Handle}] = l
 	c.write(channel, composite(0x12, at(fields, 0), at(fields, 1), role, at(fields, 3), at(fields, 4), source, target, nil, nil, wire.AppendUint(nil, 0)))
 	if a.Receiver {
@@ -106,7 +111,7 @@ func (l *link) send(payload []byte, abort bool) {
 	for more := true; more; {
 		n := min(len(payload), int(c.maxFrame)-overhead)
 		more = n < len(payload)
-		transfer := composite(0x14, handle, wire.AppendUint(nil, c.delivery), tag, wire.AppendUint(nil, 0), nil, wire.AppendBoolean(nil, more || abort))
+		transfer := composite(0x14, handle, wire.AppendUint(nil, c.delivery), tag, wire.AppendUint(nil, 0), wire.AppendBoolean(nil, l.answer.PreSettles), wire.AppendBoolean(nil, more || abort))
 		c.write(l.channel, append(transfer, payload[:n]...))
 		payload = payload[n:]
 	}
@@ -159,12 +164,13 @@ func (c *connection) disposition(channel uint16, fields [][]byte) {
 	}
 	r := wire.NewReader(at(fields, 4))
 	state, _ := r.Descriptor()
+	details, _ := fieldsOf(at(fields, 4))
 	for _, l := range c.links {
-		for id := first; id <= last && l.channel == channel; id++ {
+		for id := first; id-first <= last-first && l.channel == channel; id++ {
 			if m, ok := l.unsettled[id]; ok {
 				delete(l.unsettled, id)
 				if state == 0x26 || state == 0x27 || state == 0x25 && c.broker.RequeuesRejected {
-					l.from.takeBack(m)
+					c.broker.takeBack(l.from, m, state == 0x25 || isTrue(at(details, 0)))
 				}
 			}
 		}
@@ -192,8 +198,13 @@ func (c *connection) detach(channel uint16, handle uint32, closed bool) {
 	}
 	q := l.from
 	q.links = slices.DeleteFunc(q.links, func(other *link) bool { return other == l })
-	for _, m := range l.unsettled {
-		q.takeBack(m)
+	var ids []uint32
+	for id := range l.unsettled {
+		ids = append(ids, id)
+	}
+	slices.Sort(ids)
+	for _, id := range ids {
+		b.takeBack(q, l.unsettled[id], true)
 	}
 	if len(q.links) > 0 || b.queues[q.address] == q || q.durable && !closed {
 		q.deliver()

@@ -1,6 +1,7 @@
 package amqptest
 
 import (
+	"math"
 	"slices"
 	"strings"
 )
@@ -9,12 +10,13 @@ import (
 type queue struct {
 	messages []message
 	count    int // of all there were
+	returns  int
 	links    []*link
 	address  string
 	durable  bool
 }
 
-// A message keeps its place when it comes back.
+// A message has a place, by which its queue is sorted.
 type message struct {
 	place int
 	body  []byte
@@ -26,7 +28,14 @@ func (q *queue) add(body []byte) {
 	q.deliver()
 }
 
-func (q *queue) takeBack(m message) {
+func (b *Broker) takeBack(q *queue, m message, failed bool) {
+	if b.Redeliver != nil {
+		m.body = b.Redeliver(m.body, failed)
+	}
+	if b.ReturnsBehind {
+		q.returns++
+		m.place = math.MinInt/2 + q.returns
+	}
 	i, _ := slices.BinarySearchFunc(q.messages, m, func(a, b message) int { return a.place - b.place })
 	q.messages = slices.Insert(q.messages, i, m)
 }
@@ -115,7 +124,9 @@ func (q *queue) deliver() {
 		q.links = append(slices.Delete(q.links, i, i+1), l)
 		m := q.messages[0]
 		q.messages = q.messages[1:]
-		l.unsettled[l.conn.delivery] = m
+		if !l.answer.PreSettles {
+			l.unsettled[l.conn.delivery] = m
+		}
 		l.send(m.body, false)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
+	"strings"
 
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
@@ -23,6 +24,12 @@ func (c *connection) authenticate(there net.Conn) bool {
 	}
 	body, _ := io.ReadAll(io.LimitReader(there, int64(binary.BigEndian.Uint32(head))-8))
 	fields, _ := fieldsOf(body)
+	response := wire.NewReader(at(fields, 1))
+	if parts := strings.SplitN(string(response.Binary()), "\x00", 3); len(parts) == 3 {
+		c.broker.mu.Lock()
+		c.broker.logins[c.number] = Login{Connection: c.number, User: parts[1], Password: parts[2]}
+		c.broker.mu.Unlock()
+	}
 	code := uint8(0)
 	if want := c.broker.Password; want != "" && !bytes.HasSuffix(at(fields, 1), []byte("\x00"+want)) {
 		code = 1

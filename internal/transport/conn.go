@@ -61,7 +61,7 @@ type Peer struct {
 // error, and of a message only maxMessage bytes are kept; see [Conn.Open].
 func Wrap(conn net.Conn, maxFrame, maxMessage int) *Conn {
 	c := &Conn{Conn: conn, over: make(chan struct{}), flushed: make(chan struct{}), links: map[linkKey]*Link{}, sessions: map[uint16][]byte{}}
-	c.in = reader{from: bufio.NewReaderSize(conn, 2*maxFrame), maxFrame: maxFrame, maxMessage: maxMessage, incomplete: map[linkKey]*assembly{}}
+	c.in = reader{from: bufio.NewReaderSize(conn, 2*maxFrame), maxFrame: maxFrame, maxMessage: maxMessage, incomplete: map[linkKey]*assembly{}, links: map[linkKey]*Link{}}
 	c.parcels = map[uint64]parcel{}
 	c.markOver = sync.OnceFunc(func() { close(c.over) })
 	c.filled.L, c.drained.L = &c.mu, &c.mu

@@ -27,6 +27,7 @@ const (
 type assembly struct {
 	encoded  []byte
 	delivery Delivery
+	settled  bool // by any of its frames
 }
 
 // A parcel is a message that waits for its ticket to come through go-amqp.
@@ -53,15 +54,22 @@ func (c *Conn) Open(envelope *amqp.Message) ([]byte, Delivery) {
 func (c *Conn) envelop(f *frame, prefix []byte) []byte {
 	r, link := &c.in, f.link(transferHandle)
 	a, more, aborted := r.incomplete[link], f.flag(transferMore), f.flag(transferAborted)
+	settled := f.flag(transferSettled) || a != nil && a.settled
+	if settled && !more && !aborted {
+		if l := r.links[link]; l != nil {
+			l.preSettles.Store(true)
+		}
+	}
 	if a == nil {
 		if !more && !aborted && len(f.payload) <= r.maxMessage {
 			return wire.AppendSize(wire.AppendDescriptor(prefix, sectionData), wire.Binary, len(f.payload))
 		}
-		a, r.spare = &assembly{r.spare[:0], Whole}, nil
+		a, r.spare = &assembly{encoded: r.spare[:0], delivery: Whole}, nil
 		if r.incomplete[link] = a; len(r.incomplete) > maxIncomplete {
 			f.err = fmt.Errorf("more than %d incomplete deliveries", maxIncomplete)
 		}
 	}
+	a.settled = settled
 	a.add(f.payload, r.maxMessage)
 	switch f.payload = nil; {
 	case aborted: // go-amqp would not count it, and so lose a credit

@@ -1,9 +1,15 @@
 package transport
 
-import "github.com/amqpjms/amqpjms/internal/wire"
+import (
+	"sync/atomic"
+
+	"github.com/amqpjms/amqpjms/internal/wire"
+)
 
 // A Link is a link that go-amqp has attached.
 type Link struct {
+	preSettles atomic.Bool
+
 	conn *Conn // whose mutex guards the fields below
 	name string
 
@@ -25,6 +31,18 @@ func (c *Conn) attach(f *frame) {
 	}
 	c.links[f.link(attachHandle)] = l
 }
+
+// attached notes the peer's handle for a link.
+func (c *Conn) attached(f *frame) {
+	if f.has(attachName) {
+		name := wire.NewReader(f.fields[attachName])
+		c.in.links[f.link(attachHandle)] = c.Link(string(name.String()))
+	}
+}
+
+// PreSettles reports whether the peer has sent a settled message on the link, which it will not deliver
+// again. That is known before go-amqp hands out the message.
+func (l *Link) PreSettles() bool { return l.preSettles.Load() }
 
 // Link returns the link with a name. If that has ended, it returns one on which nothing happens.
 func (c *Conn) Link(name string) *Link {

@@ -18,7 +18,8 @@ type reader struct {
 	offset               int64 // in the stream
 	framed               bool  // the last protocol header has been read
 	incomplete           map[linkKey]*assembly
-	spare                []byte // of the last assembly, for the next
+	links                map[linkKey]*Link // by the peer's channel and handle
+	spare                []byte            // of the last assembly, for the next
 	frame                frame
 	head, payload        []byte // of the current frame, not yet read
 	space                []byte // of head
@@ -92,10 +93,14 @@ func (c *Conn) incoming(f *frame, prefix []byte) []byte {
 	switch f.code {
 	case performTransfer:
 		return c.envelop(f, prefix)
+	case performAttach:
+		c.attached(f)
 	case performDetach:
+		delete(c.in.links, f.link(detachHandle))
 		delete(c.in.incomplete, f.link(detachHandle))
 		f.setFlag(detachClosed, true) // after any other, the link hangs in go-amqp
 	case performEnd:
+		deleteChannel(c.in.links, f.channel)
 		deleteChannel(c.in.incomplete, f.channel)
 		c.mu.Lock()
 		defer c.mu.Unlock()
