@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/endpoint"
 )
 
 // ClientOptions are the settings of a [Client]. The zero ClientOptions suits most services.
@@ -21,10 +22,20 @@ type ClientOptions struct {
 	ClientID string
 
 	// Failover has further URLs. One without a user has that of the first URL, if both have the same
-	// scheme.
+	// scheme. One without a virtual host has that of the first URL.
 	Failover []string
 
-	// Peer describes the broker. If zero, it is detected, which does not work for [ServiceBus].
+	// Credentials returns the user and password before each attempt to connect, in place of those of
+	// the URLs and of Conn.SASLType. It must return when its context ends. With it, the Client keeps
+	// reconnecting after a refusal. If the first URL uses TLS, it is not asked for one that does not.
+	Credentials func(context.Context) (user, password string, err error)
+
+	// Follow reports whether the Client may connect, with its credentials, to a host:port that a broker
+	// redirects it to or names as its backup. If nil, the Client goes only to the addresses of its URLs.
+	// It never follows from TLS to a connection without.
+	Follow func(address string) bool
+
+	// Peer describes the broker. If zero, it is detected; [ServiceBus] only by its connection string.
 	Peer Peer
 
 	// Conn sets TLS, SASL and the virtual host. A connection that is silent for its IdleTimeout counts
@@ -51,12 +62,16 @@ type ClientOptions struct {
 // the Peer of each Producer and Consumer to its own. go-amqp never decodes its messages, so none can
 // end a link. Methods are safe for concurrent use; docs/services.md says what they guarantee.
 type Client struct {
-	options   ClientOptions
-	log       *slog.Logger
-	endpoints []endpoint
-	requests  sync.Map  // has a key for each ID that a Request waits for
-	buffers   sync.Pool // of *[]byte, for encoding
-	sends     sendCounts
+	options  ClientOptions
+	log      *slog.Logger
+	requests sync.Map  // has a key for each ID that a Request waits for
+	buffers  sync.Pool // of *[]byte, for encoding
+	sends    sendCounts
+
+	// Only the goroutine that connects uses these: that of Dial, and then maintain.
+	endpoints  []endpoint.Endpoint // those of the URLs, and then the backups that a broker has named
+	configured int                 // how many are from URLs
+	reached    endpoint.Endpoint   // of conn, after any redirects
 
 	// Close first ends consuming and then, when the handlers have finished, life.
 	life, consuming context.Context
@@ -76,7 +91,10 @@ type Client struct {
 
 var errClientClosed = fmt.Errorf("amqpjms: the Client is closed: %w", net.ErrClosed)
 
-// Dial connects to a broker at amqp://[USER:PASSWORD@]HOST[:PORT], or amqps:// for TLS. o may be nil.
+// Dial connects to a broker at amqp://[USER:PASSWORD@]HOST[:PORT][/VHOST], or amqps:// for TLS. It also
+// takes a list with commas, Qpid JMS's failover:(URL,URL) and a connection string of Azure Service Bus;
+// see docs/connecting.md. o may be nil.
+//
 // Dial fails if no URL answers or the credentials are wrong. While the client id is in use it tries
 // again, until ctx ends. After Dial has returned, ctx has no effect: call [Client.Close].
 func Dial(ctx context.Context, url string, o *ClientOptions) (*Client, error) {
@@ -94,6 +112,9 @@ func Dial(ctx context.Context, url string, o *ClientOptions) (*Client, error) {
 			break
 		}
 		if !errors.Is(err, errClientIDInUse) {
+			if errors.Is(err, ctx.Err()) {
+				return nil, errors.Join(err, inUse)
+			}
 			return nil, errors.Join(err, inUse, ctx.Err())
 		}
 		c.log.Warn("amqpjms: waiting for the client id", "error", err)
@@ -109,11 +130,11 @@ func Dial(ctx context.Context, url string, o *ClientOptions) (*Client, error) {
 // maintain replaces each connection that is lost, and closes the last one.
 func (c *Client) maintain() {
 	var pause retryPause
-	for conn := c.last(); conn != nil; conn = c.reconnect(conn.endpoint, &pause) {
+	for conn := c.last(); conn != nil; conn = c.reconnect(conn, &pause) {
 		since := time.Now()
 		select {
 		case <-conn.amqp.Done():
-			c.log.Warn("amqpjms: connection lost", "address", c.endpoints[conn.endpoint].address, "error", conn.amqp.Err())
+			c.log.Warn("amqpjms: connection lost", "address", conn.address, "error", conn.amqp.Err())
 		case <-c.life.Done():
 		}
 		conn.close()
@@ -121,10 +142,17 @@ func (c *Client) maintain() {
 	}
 }
 
-// reconnect tries the endpoints, from first on, until one answers. It returns nil if the Client ends.
-func (c *Client) reconnect(first int, pause *retryPause) *connection {
-	for pause.wait(c.life) {
-		conn, err := c.connect(c.life, first)
+// reconnect tries the endpoints, from that of lost on, until one answers. If lost was closed with a
+// redirect, it tries that first. It returns nil if the Client ends.
+func (c *Client) reconnect(lost *connection, pause *retryPause) *connection {
+	for info, redirected := redirection(lost.amqp.Err()); pause.wait(c.life); redirected = false {
+		var conn *connection
+		var err error
+		if redirected {
+			conn, err = c.move(lost.endpoint, info)
+		} else {
+			conn, err = c.connect(c.life, lost.endpoint)
+		}
 		c.mu.Lock()
 		if c.outage = err; err == nil {
 			c.reconnects++
@@ -134,9 +162,9 @@ func (c *Client) reconnect(first int, pause *retryPause) *connection {
 		c.mu.Unlock()
 		switch {
 		case err == nil:
-			c.log.Info("amqpjms: connected again", "address", c.endpoints[conn.endpoint].address)
+			c.log.Info("amqpjms: connected again", "address", conn.address)
 			return conn
-		case errors.Is(err, ErrUnauthorized):
+		case errors.Is(err, ErrUnauthorized) && c.options.Credentials == nil:
 			c.log.Error("amqpjms: no longer reconnecting", "error", err)
 			c.end(err)
 		case c.life.Err() == nil:
@@ -144,6 +172,18 @@ func (c *Client) reconnect(first int, pause *retryPause) *connection {
 		}
 	}
 	return nil
+}
+
+// move follows the redirect with which a broker has closed a connection that was in use.
+func (c *Client) move(origin int, info map[string]any) (*connection, error) {
+	to, err := c.follow(c.reached, info)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(c.life, connectLimit)
+	defer cancel()
+	conn, err := c.reach(ctx, origin, to)
+	return conn, inconclusive(err)
 }
 
 func (c *Client) last() *connection {

@@ -9,35 +9,38 @@ import (
 	"log/slog"
 	"math"
 	"net"
-	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/endpoint"
 	"github.com/amqpjms/amqpjms/internal/goamqp"
 	"github.com/amqpjms/amqpjms/internal/transport"
 )
 
-// connectLimit is how long one URL may take to answer.
-const connectLimit = 15 * time.Second
+const (
+	connectLimit = 15 * time.Second // for one URL to answer, with its redirects
+	maxRedirects = 5                // in a row
+	maxBackups   = 16               // that are taken from a broker's list
+)
+
+// rabbitPrefix makes a host name a virtual host at RabbitMQ, which ignores any other.
+const rabbitPrefix = "vhost:"
 
 const errClientIDInUse = reason("the client id is in use")
 
 // configure checks the options, and sets them with their defaults.
 func (c *Client) configure(first string, o ClientOptions) error {
-	secure := false
+	o.ClientID = cmp.Or(o.ClientID, o.Conn.ContainerID)
 	for i, text := range append([]string{first}, o.Failover...) {
-		e, err := parseEndpoint(text)
-		if err != nil { // without the URL, whose password could be anywhere
+		if err := c.addURL(text, &o); err != nil { // without the URL, whose password could be anywhere
 			return &ValueError{What: "URL", Value: "number " + strconv.Itoa(i+1), Err: err}
 		}
-		if i > 0 && e.sasl == nil && e.secure == c.endpoints[0].secure {
-			e.sasl = c.endpoints[0].sasl
-		}
-		c.endpoints, secure = append(c.endpoints, e), secure || e.secure
 	}
-	o.ClientID = cmp.Or(o.ClientID, o.Conn.ContainerID)
+	c.configured, o.Failover = len(c.endpoints), nil // so that printing c shows no password
+	secure := slices.ContainsFunc(c.endpoints, func(e endpoint.Endpoint) bool { return e.Secure })
 	o.Conn.ContainerID = cmp.Or(o.Conn.ContainerID, o.ClientID)
 	o.Conn.IdleTimeout = cmp.Or(o.Conn.IdleTimeout, 30*time.Second)
 	o.Conn.MaxFrameSize = cmp.Or(o.Conn.MaxFrameSize, 64<<10)
@@ -62,45 +65,36 @@ func (c *Client) configure(first string, o ClientOptions) error {
 	return checkText("client id", o.ClientID)
 }
 
-// An endpoint is a parsed URL. It keeps the password where printing cannot reach it.
-type endpoint struct {
-	host, address string
-	secure        bool
-	sasl          amqp.SASLType // nil without a user
+// addURL adds the endpoints of a URL to c, and its client id to o.
+func (c *Client) addURL(text string, o *ClientOptions) error {
+	found, err := endpoint.Parse(text)
+	for _, e := range found {
+		if o.ClientID = cmp.Or(o.ClientID, e.ClientID); e.ClientID != "" && e.ClientID != o.ClientID {
+			return errors.New("jms.clientID differs from ClientOptions.ClientID, or from that of another URL")
+		}
+		if name := o.Conn.HostName; name != "" {
+			if own := cmp.Or(e.VirtualHost, e.HostName, name); own != name && rabbitPrefix+own != name {
+				return errors.New("its virtual host differs from ClientOptions.Conn.HostName")
+			}
+			e.HostName = name
+		}
+		c.endpoints = append(c.endpoints, e)
+		c.endpoints[len(c.endpoints)-1].Inherit(c.endpoints[0])
+	}
+	return err
 }
 
-func parseEndpoint(text string) (endpoint, error) {
-	u, err := url.Parse(text)
-	switch {
-	case strings.HasPrefix(text, "failover:"):
-		return endpoint{}, errors.New("want one URL, and the others in ClientOptions.Failover")
-	case err != nil || u.Hostname() == "" || u.Scheme != "amqp" && u.Scheme != "amqps":
-		return endpoint{}, errors.New("want amqp://[USER:PASSWORD@]HOST[:PORT] or amqps://, with user and password percent-encoded")
-	case len(u.Path) > 1 || u.RawQuery != "" || u.Fragment != "":
-		return endpoint{}, errors.New("has a path or query: percent-encode the password, and set options in ClientOptions, such as ClientID or Conn.HostName for a virtual host")
-	}
-	e, port := endpoint{host: u.Hostname(), secure: u.Scheme == "amqps"}, "5672"
-	if e.secure {
-		port = "5671"
-	}
-	e.address = net.JoinHostPort(e.host, cmp.Or(u.Port(), port))
-	if u.User != nil {
-		password, _ := u.User.Password()
-		e.sasl = amqp.SASLTypePlain(u.User.Username(), password)
-	}
-	return e, nil
-}
-
-// connect tries each endpoint once, from first on. They share the time that ctx has left.
+// connect tries each endpoint once, from first on. They share the time that ctx has left. The error
+// matches ErrUnauthorized only if all of them refuse the credentials.
 func (c *Client) connect(ctx context.Context, first int) (*connection, error) {
 	var errs []error
 	for n := range c.endpoints {
-		limit := connectLimit
+		i, limit := (first+n)%len(c.endpoints), connectLimit
 		if deadline, ok := ctx.Deadline(); ok {
 			limit = min(limit, time.Until(deadline)/time.Duration(len(c.endpoints)-n))
 		}
 		attempt, cancel := context.WithTimeout(ctx, limit)
-		conn, err := c.open(attempt, (first+n)%len(c.endpoints))
+		conn, err := c.reach(attempt, i, c.endpoints[i])
 		cancel()
 		if err == nil {
 			return conn, nil
@@ -110,58 +104,228 @@ func (c *Client) connect(ctx context.Context, first int) (*connection, error) {
 			break
 		}
 	}
+	if slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, ErrUnauthorized) }) {
+		for i, err := range errs {
+			errs[i] = inconclusive(err)
+		}
+	}
 	return nil, errors.Join(errs...)
 }
 
-// open connects to one endpoint.
-func (c *Client) open(ctx context.Context, i int) (*connection, error) {
-	e, o := &c.endpoints[i], c.options.Conn
-	socket, err := c.socket(ctx, e)
+// inconclusive keeps err from matching ErrUnauthorized, where the credentials may yet work elsewhere.
+func inconclusive(err error) error {
+	if errors.Is(err, ErrUnauthorized) {
+		return partialRefusal{err}
+	}
+	return err
+}
+
+type partialRefusal struct{ error }
+
+func (r partialRefusal) Is(target error) bool {
+	return target != ErrUnauthorized && errors.Is(r.error, target)
+}
+func (r partialRefusal) As(target any) bool { return errors.As(r.error, target) }
+
+// reach connects to e, or to where it redirects. The next reconnect starts at c.endpoints[origin], so
+// that a router can choose again.
+func (c *Client) reach(ctx context.Context, origin int, e endpoint.Endpoint) (*connection, error) {
+	for redirects := 0; ; redirects++ {
+		k, err := c.enter(ctx, e)
+		if err == nil {
+			c.reached, k.endpoint = e, origin
+			c.learnBackups(k)
+			return k, nil
+		}
+		info, redirected := redirection(err)
+		switch {
+		case !redirected:
+			return nil, err
+		case redirects == maxRedirects:
+			return nil, fmt.Errorf("%w: more than %d redirects", err, maxRedirects)
+		}
+		var refusal error
+		if e, refusal = c.follow(e, info); refusal != nil {
+			return nil, fmt.Errorf("%w: not followed: %w", err, refusal)
+		}
+	}
+}
+
+// redirection returns the info of a redirect, if err holds one.
+func redirection(err error) (map[string]any, bool) {
+	var remote *amqp.Error
+	if errors.As(err, &remote) && remote.Condition == amqp.ErrCondConnectionRedirect {
+		return remote.Info, true
+	}
+	return nil, false
+}
+
+// follow returns the endpoint that the broker at from names, or logs and returns why the Client must
+// not go there. Every address that comes from a broker passes through here.
+func (c *Client) follow(from endpoint.Endpoint, info map[string]any) (endpoint.Endpoint, error) {
+	to, err := from.Redirect(info)
+	i := slices.IndexFunc(c.endpoints[:c.configured], to.SameAddress)
+	if i >= 0 {
+		to = c.endpoints[i]
+	}
+	switch {
+	case err != nil:
+	case from.Secure && !to.Secure:
+		err = fmt.Errorf("%s does not use TLS, which ClientOptions.Follow cannot allow", to.Address())
+	case i < 0 && (c.options.Follow == nil || !c.options.Follow(to.Address())):
+		err = fmt.Errorf("%s is neither in a URL nor allowed by ClientOptions.Follow", to.Address())
+	default:
+		return to, nil
+	}
+	c.log.Warn("amqpjms: ignoring an address that the broker names", "address", from.Address(), "error", err)
+	return endpoint.Endpoint{}, err
+}
+
+// learnBackups replaces the backups by those that the broker of k names. Without a list they stay, as
+// a backup that has taken over sends none.
+func (c *Client) learnBackups(k *connection) {
+	list, _ := k.amqp.Properties()["failover-server-list"].([]any)
+	if len(list) == 0 {
+		return
+	}
+	origin := c.endpoints[k.endpoint]
+	if c.endpoints = c.endpoints[:c.configured]; k.endpoint >= c.configured {
+		c.endpoints, k.endpoint = append(c.endpoints, origin), c.configured
+	}
+	for _, element := range list[:min(len(list), maxBackups)] {
+		info, _ := element.(map[string]any)
+		if e, err := c.follow(c.reached, info); err == nil && !slices.ContainsFunc(c.endpoints, e.SameAddress) {
+			c.endpoints = append(c.endpoints, e)
+		}
+	}
+}
+
+// enter connects to the virtual host of e.
+func (c *Client) enter(ctx context.Context, e endpoint.Endpoint) (*connection, error) {
+	if e.VirtualHost != "" && !strings.HasPrefix(e.VirtualHost, rabbitPrefix) {
+		return c.enterByPath(ctx, e)
+	}
+	name := cmp.Or(e.VirtualHost, e.HostName)
+	k, answer, err := c.open(ctx, e, cmp.Or(name, e.Alias, e.Host))
+	if err == nil && answer.peer.isRabbitMQ() && name != "" && !strings.HasPrefix(name, rabbitPrefix) {
+		c.log.Warn(`amqpjms: RabbitMQ uses its default virtual host, as the host name does not start with "vhost:"; name a virtual host in the URL's path`,
+			"address", k.address, "hostname", name)
+	}
+	return k, err
+}
+
+// enterByPath connects to a virtual host whose name needs rabbitPrefix only if the broker is RabbitMQ.
+// A broker names its product after it has got that name, so a wrong guess costs a second connection.
+// One with the wrong form is never used: it may be in the default virtual host.
+func (c *Client) enterByPath(ctx context.Context, e endpoint.Endpoint) (*connection, error) {
+	guess := cmp.Or(c.options.Peer, RabbitMQ())
+	if last := c.last(); last != nil {
+		guess = last.peer
+	}
+	var failure error
+	for _, prefixed := range []bool{guess.isRabbitMQ(), !guess.isRabbitMQ()} {
+		name := e.VirtualHost
+		if prefixed {
+			name = rabbitPrefix + name
+		}
+		k, answer, err := c.open(ctx, e, name)
+		identified := err == nil || answer.peer.Product != ""
+		switch {
+		case !answer.asked, identified && answer.peer.isRabbitMQ() == prefixed:
+			return k, err
+		case err == nil:
+			k.close()
+		case identified: // the error is about the wrong form
+		case errors.Is(failure, ErrUnauthorized) != errors.Is(err, ErrUnauthorized) && failure != nil:
+			failure = inconclusive(errors.Join(err, failure))
+		default:
+			failure = errors.Join(err, failure)
+		}
+	}
+	failure = cmp.Or(failure, fmt.Errorf("amqpjms: connect to %s: different products answer", e.Address()))
+	return nil, fmt.Errorf("%w (check that the virtual host exists, and that the user may use it)", failure)
+}
+
+// A greeting is what an attempt to connect has found out, even if it failed.
+type greeting struct {
+	asked bool // the broker may have seen the host name
+	peer  Peer // zero if unknown
+}
+
+// open makes one connection, with hostName in its open frame.
+func (c *Client) open(ctx context.Context, e endpoint.Endpoint, hostName string) (_ *connection, answer greeting, err error) {
+	o := c.options.Conn
+	var socket net.Conn
+	if o.SASLType, err = c.login(ctx, e); err == nil {
+		socket, err = c.socket(ctx, e)
+	}
 	if err != nil {
-		return nil, fmt.Errorf("amqpjms: connect to %s: %w", e.address, err)
+		return nil, answer, fmt.Errorf("amqpjms: connect to %s: %w", e.Address(), err)
 	}
 	t := transport.Wrap(socket, int(o.MaxFrameSize), c.options.MaxMessageSize)
 	o.MaxFrameSize += transport.Overhead
-	if o.HostName = cmp.Or(o.HostName, e.host); e.sasl != nil {
-		o.SASLType = e.sasl
-	}
+	o.HostName = hostName
 	conn, err := amqp.NewConn(goamqp.HideDeadline(ctx), t, &o)
 	if err == nil {
+		detected, _ := DetectPeer(conn.Properties())
+		answer = greeting{asked: true, peer: detected}
 		var roundTrip time.Duration
 		if roundTrip, err = confirm(ctx, conn); err == nil {
-			k := newConnection(c, i, conn, t)
+			k := newConnection(c, e, conn, t)
 			k.roundTrip = roundTrip
-			return k, nil
+			return k, answer, nil
 		}
 	}
 	t.Abort()
 	var remote *amqp.Error
 	switch {
 	case t.Peer().Unauthorized || isCondition(err, amqp.ErrCondUnauthorizedAccess):
-		return nil, fmt.Errorf("%w at %s: %w", ErrUnauthorized, e.address, err)
+		return nil, answer, fmt.Errorf("%w at %s: %w", ErrUnauthorized, e.Address(), err)
 	case errors.As(err, &remote) && fmt.Sprint(remote.Info["invalid-field"]) == "container-id":
-		return nil, fmt.Errorf("%w at %s: %w", errClientIDInUse, e.address, err)
+		return nil, answer, fmt.Errorf("%w at %s: %w", errClientIDInUse, e.Address(), err)
 	}
-	return nil, fmt.Errorf("amqpjms: connect to %s: %w", e.address, err)
+	answer.asked = ctx.Err() == nil
+	return nil, answer, fmt.Errorf("amqpjms: connect to %s: %w", e.Address(), err)
+}
+
+// login returns how to authenticate at e.
+func (c *Client) login(ctx context.Context, e endpoint.Endpoint) (amqp.SASLType, error) {
+	switch {
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
+	case c.options.Credentials != nil && (e.Secure || !c.endpoints[0].Secure):
+		user, password, err := c.options.Credentials(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("ClientOptions.Credentials: %w", err)
+		}
+		return amqp.SASLTypePlain(user, password), nil
+	case e.User() != nil:
+		password, _ := e.User().Password()
+		return amqp.SASLTypePlain(e.User().Username(), password), nil
+	}
+	return c.options.Conn.SASLType, nil
 }
 
 // socket returns a connection to an endpoint, with TLS if its URL says so.
-func (c *Client) socket(ctx context.Context, e *endpoint) (net.Conn, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	socket, err := c.options.DialContext(ctx, "tcp", e.address)
-	if err != nil || !e.secure {
+func (c *Client) socket(ctx context.Context, e endpoint.Endpoint) (net.Conn, error) {
+	socket, err := c.options.DialContext(ctx, "tcp", e.Address())
+	if err != nil || !e.Secure {
 		return socket, err
 	}
 	config := cmp.Or(c.options.Conn.TLSConfig.Clone(), &tls.Config{})
-	config.ServerName = cmp.Or(config.ServerName, e.host)
+	config.ServerName = cmp.Or(config.ServerName, e.Host)
 	secured := tls.Client(socket, config)
-	if err := secured.HandshakeContext(ctx); err != nil {
-		_ = socket.Close()
-		return nil, err
+	if err = secured.HandshakeContext(ctx); err == nil {
+		return secured, nil
 	}
-	return secured, nil
+	_ = socket.Close()
+	// A plain port answers with its own header, hangs up, or waits for more. It sends no TLS alert.
+	var op *net.OpError
+	alert := errors.As(err, &op) && op.Op == "remote error"
+	if secured.ConnectionState().Version == 0 && !alert && !errors.Is(err, context.Canceled) {
+		return nil, fmt.Errorf("no TLS handshake (check the port, and whether it needs amqp instead of amqps): %w", err)
+	}
+	return nil, err
 }
 
 // confirm begins and ends a session, as brokers refuse a connection only after they have opened it. It
@@ -180,13 +344,15 @@ func confirm(ctx context.Context, conn *amqp.Conn) (time.Duration, error) {
 	return min(begun.Sub(start), time.Since(begun)), err
 }
 
-func newConnection(c *Client, endpoint int, conn *amqp.Conn, t *transport.Conn) *connection {
+func newConnection(c *Client, e endpoint.Endpoint, conn *amqp.Conn, t *transport.Conn) *connection {
 	peer, known := DetectPeer(conn.Properties())
 	if !known { // what was measured of a product is more exact than what it offers
 		peer, _ = DetectPeer(conn.Properties(), t.Peer().Capabilities...)
 	}
-	k := &connection{client: c, endpoint: endpoint, amqp: conn, transport: t, peer: cmp.Or(c.options.Peer, peer), senders: map[Destination]*sender{}}
-	k.address = c.endpoints[endpoint].address
+	if e.ServiceBus {
+		peer = ServiceBus()
+	}
+	k := &connection{client: c, address: e.Address(), amqp: conn, transport: t, peer: cmp.Or(c.options.Peer, peer), senders: map[Destination]*sender{}}
 	k.probes = cmp.Or(peer.Product, k.peer.Product) == productActiveMQ && !c.options.AssumeScheduler
 	k.sessions = make(chan struct{}, min(t.Peer().Sessions, int(cmp.Or(c.options.Conn.MaxSessions, math.MaxUint16))))
 	k.receiving = make(chan struct{}, max(cap(k.sessions)-1, 1))
