@@ -7,18 +7,21 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/transport"
+	"github.com/amqpjms/amqpjms/internal/window"
 )
 
 // ConsumeOptions are the settings of [Client.Consume]. With the zero ConsumeOptions one message is
 // handled at a time, and none is given up without a [Permanent] error.
 type ConsumeOptions struct {
-	// These fields are those of [Workers]. Zero means 1 handler, 256 held messages or two for each
-	// handler, and 30 s of grace. A message for which Key fails is given up.
+	// These fields are those of [Workers]. Zero means 1 handler and 30 s of grace. With a Held of 0 the
+	// Client holds as few messages as keep the handlers busy; see docs/operations.md. A message for
+	// which Key fails is given up.
 	Handlers, Held int
 	Key            func(View) (GroupKey, error)
 	Backoff        func(n int) time.Duration
@@ -83,11 +86,13 @@ func (c *Client) Consume(ctx context.Context, from Consumer, o *ConsumeOptions, 
 	defer cancel()
 	defer context.AfterFunc(c.consuming, cancel)()
 
+	size := options.window(from)
 	err = c.attachUntilDone(ctx, c.life, from, &options, m.report, func(k *connection, from Consumer, open *OpenConsumer) (bool, error) {
 		if options.Attached != nil {
 			options.Attached()
 		}
-		s := &consumption{conn: k, options: &options, workers: options.workers(from), canceled: canceled}
+		s := &consumption{conn: k, options: &options, workers: options.workers(from), canceled: canceled, monitor: m, window: size}
+		s.link = k.transport.Link(open.Receiver.LinkName())
 		return s.run(ctx, open.Receiver, handle)
 	})
 	if errors.Is(err, errClientClosed) || errors.Is(err, ctx.Err()) && !errors.Is(err, ErrGraceOverrun) && !errors.Is(err, ErrUnauthorized) {
@@ -125,6 +130,18 @@ func (o *ConsumeOptions) workers(from Consumer) *Workers {
 		Key: o.Key, Backoff: o.Backoff, Grace: cmp.Or(o.Grace, 30*time.Second), SkipExpired: o.SkipExpired,
 	}
 }
+
+// window returns the window of a consumer. It adapts only where held messages can return to a queue.
+func (o *ConsumeOptions) window(from Consumer) *window.Window {
+	w := o.workers(from)
+	if o.Held != 0 || from.Browse || from.PreSettled || from.Destination.Kind.IsTopic() && from.Subscription == "" && !isFQQN(from.Destination) {
+		return window.Fixed(w.Held)
+	}
+	return window.New(w.Handlers, w.Held)
+}
+
+// isFQQN reports whether a destination names one of Artemis's queues, which outlasts its consumers.
+func isFQQN(d Destination) bool { return strings.Contains(cmp.Or(d.Address, d.Name), "::") }
 
 func (o *ConsumeOptions) check(from Consumer) error {
 	refuse := func(why string) error {
@@ -177,6 +194,9 @@ type consumption struct {
 	conn      *connection
 	options   *ConsumeOptions
 	workers   *Workers
+	link      *transport.Link
+	window    *window.Window
+	monitor   *monitor
 	stop      context.CancelCauseFunc
 	canceled  <-chan struct{}           // by the caller of Consume; derived contexts end a moment later
 	barrier   error                     // of a message that stays at the broker, and that no later one may overtake
@@ -188,8 +208,19 @@ func (s *consumption) run(ctx context.Context, link workSource, handle func(cont
 	ctx, s.stop = context.WithCancelCause(ctx)
 	defer s.stop(nil)
 	s.workers.Logger = s.conn.client.log
-	r := &workRun{Workers: s.workers, policy: s, link: link, givesUp: true,
-		handle: func(ctx context.Context, v View) (Outcome, error) { return Accepted, handle(ctx, v) }}
+	peer := &s.conn.peer
+	s.window.Attached(window.Link{RoundTrip: s.conn.roundTrip, Reorders: peer.reordersReturned(), CountsReleases: peer.countsReleases()})
+	r := newWorkRun(s.workers, s, link, s.window)
+	r.givesUp = true
+	r.handle = func(ctx context.Context, v View) (Outcome, error) {
+		err := handle(ctx, v)
+		if err == nil {
+			s.monitor.handled.Add(1)
+		}
+		return Accepted, err
+	}
+	s.monitor.run.Store(r)
+	defer s.monitor.run.Store(nil)
 	err := r.run(ctx)
 	if errors.Is(err, ErrGraceOverrun) && ctx.Err() == nil { // a new link would let others overtake them
 		s.workers.Logger.WarnContext(ctx, "amqpjms: waiting for handlers before attaching again", "error", err)
@@ -204,7 +235,7 @@ func (s *consumption) run(ctx context.Context, link workSource, handle func(cont
 
 func (s *consumption) view(envelope *amqp.Message) (View, error) {
 	v, err := s.conn.view(s.workers.Consumer, envelope)
-	if (errors.Is(err, errTooLarge) || errors.Is(err, errDropped)) && !s.workers.flushes() {
+	if (errors.Is(err, errTooLarge) || errors.Is(err, errDropped)) && !s.flushes() {
 		s.barrier = err
 	}
 	return v, cmp.Or(s.barrier, err)
@@ -219,18 +250,20 @@ func (s *consumption) failed(ctx context.Context, d *delivery, err error) decisi
 	case errors.Is(d.err, errDropped):
 		return tryAgain() // the run is about to end with its link
 	case errors.Is(d.err, errTooLarge) && d.retries == 0: // not the error of a handler's Request
-		if s.stop(err); s.workers.Consumer.PreSettled {
+		if s.stop(err); s.workers.Consumer.PreSettled || s.flushes() {
 			return settleAs(Released)
 		}
 		return tryAgain() // it is released with the rest, in order
-	case curable && s.ending() && !s.workers.flushes(): // the end may be why it failed
+	case curable && s.ending() && !s.flushes(): // the end may be why it failed
 		log.WarnContext(ctx, "amqpjms: handler failed while its link was ending, the message returns to the broker", "error", err)
 		return tryAgain()
 	case curable && (s.options.Attempts == 0 || attempt < s.options.Attempts):
 		log.WarnContext(ctx, "amqpjms: handler failed, will retry", "attempt", attempt, "error", err)
+		s.monitor.retried.Add(1)
 		return tryAgain()
 	case s.options.DeadLetter.IsZero():
 		log.ErrorContext(ctx, "amqpjms: message given up and rejected", "error", err)
+		s.monitor.givenUp.Add(1)
 		return settleAs(Rejected)
 	}
 	d.err = err // a retry repeats only the copy
@@ -240,7 +273,13 @@ func (s *consumption) failed(ctx context.Context, d *delivery, err error) decisi
 		return tryAgain()
 	}
 	log.ErrorContext(ctx, "amqpjms: message given up and moved to the dead-letter queue", "error", err)
+	s.monitor.givenUp.Add(1)
 	return settleAs(Accepted)
+}
+
+// flushes is also true if the peer pre-settles without being asked to.
+func (s *consumption) flushes() bool {
+	return s.workers.flushes() || s.link.PreSettles() && !s.workers.Consumer.Browse
 }
 
 // ending reports whether Consume is stopping, or has lost its connection.

@@ -83,6 +83,7 @@ func (c *sendCounts) add(n int, result error) {
 type monitor struct {
 	from                      Consumer
 	handled, retried, givenUp atomic.Int64
+	run                       atomic.Pointer[workRun] // nil between attaches
 
 	mu  sync.Mutex // guards the fields below
 	err error      // why the consumer is not attached
@@ -100,8 +101,30 @@ func (m *monitor) status() ConsumerStatus {
 	m.mu.Lock()
 	s.Err = m.err
 	m.mu.Unlock()
+	if r := m.run.Load(); r != nil {
+		r.describe(&s)
+	}
 	if s.Err != nil {
 		s.Err = fmt.Errorf("amqpjms: consume from %s: %w", quoteDestination(m.from.Destination), s.Err)
 	}
 	return s
+}
+
+// stallLimit is how long a full consumer may settle nothing before its Status has an error.
+const stallLimit = 30 * time.Second
+
+// describe fills in what only the run knows.
+func (r *workRun) describe(s *ConsumerStatus) {
+	r.mu.Lock()
+	defer r.mu.Unlock() // not unlock, which may log
+	s.Held = r.held
+	for _, since := range r.running {
+		s.Busy = max(s.Busy, time.Since(since))
+	}
+	switch still := time.Since(r.progressed); {
+	case r.lost:
+		s.Err = r.end
+	case r.retrying > 0 && r.credit <= 0 && still >= stallLimit:
+		s.Err = fmt.Errorf("stalled for %v: the held messages wait for a retry or their group", still.Round(time.Second))
+	}
 }

@@ -34,7 +34,7 @@ func TestClientConsumeDoesNotOvertakeDroppedMessage(t *testing.T) {
 		synctest.Wait()
 		require.NoError(t, open.Leave(t.Context()))
 
-		s := &consumption{conn: k, workers: &Workers{}}
+		s := &consumption{conn: k, workers: &Workers{}, link: k.transport.Link("")}
 		for range 2 {
 			_, err := s.view(open.Receiver.Prefetched())
 			require.Error(t, err)

@@ -30,6 +30,14 @@ func (p *Peer) countsReleases() bool {
 	return p.isRabbitMQ() && !p.RetriesLater // which only 4.3 can
 }
 
+// marksReleases reports whether first-acquirer tells if a message was delivered before. Other peers
+// leave it unset, or as the sender wrote it.
+func (p *Peer) marksReleases() bool { return p.Product == productRabbitMQ }
+
+// reordersReturned reports whether the peer may put a returned message behind those that returned
+// before, and not in its old place. At RabbitMQ, quorum queues do.
+func (p *Peer) reordersReturned() bool { return p.isRabbitMQ() || p.Product == productActiveMQ }
+
 // readsRejectionInfo reports whether the peer takes a dead letter's reason from the rejection's info.
 func (p *Peer) readsRejectionInfo() bool { return p.Product == productServiceBus }
 

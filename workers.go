@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/window"
 )
 
 // Workers handle the messages of one go-amqp receiver in parallel, but those of a group one at a
@@ -98,7 +99,7 @@ func (w *Workers) run(ctx context.Context, link workSource, handle func(context.
 	if handle == nil {
 		return invalid("workers: handler", "nil", "want a function")
 	}
-	r := &workRun{Workers: w, policy: w, link: link}
+	r := newWorkRun(w, w, link, window.Fixed(w.Held))
 	r.handle = func(ctx context.Context, v View) (Outcome, error) {
 		o, err := handle(ctx, v)
 		if err == nil && o > ModifiedUndeliverableHere {

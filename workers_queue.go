@@ -12,14 +12,18 @@ type work struct {
 
 // A delivery is the state of a message from its arrival to its settlement.
 type delivery struct {
-	message  *amqp.Message // to settle
-	view     View
-	err      error // why the message is not handled, or not again
-	decision decision
-	sum      uint64 // its fingerprint, from before a handler could change it
-	expired  bool
-	retries  int // so far
-	returns  int // how often it came back from the broker
+	message   *amqp.Message // to settle
+	view      View
+	err       error // why the message is not handled, or not again
+	decision  decision
+	sum       uint64 // its fingerprint, from before a handler could change it
+	size      int    // in bytes, if it is known
+	count     int    // of its deliveries by the broker
+	overtakes bool   // it was found by reading past waiting messages
+	paced     bool   // it is decided, and was held back because it keeps returning
+	expired   bool
+	retries   int // so far
+	returns   int // how often it came back from the broker
 }
 
 // A workQueue decides which message to handle next. It starts no goroutine and reads no clock. In each

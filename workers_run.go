@@ -11,6 +11,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/goamqp"
+	"github.com/amqpjms/amqpjms/internal/window"
 )
 
 // A workSource is the part of an amqp.Receiver that Run uses.
@@ -30,6 +31,10 @@ type workPolicy interface {
 
 	// stalled is called when a handler is free but no further message can be held.
 	stalled()
+
+	// flushes reports whether the messages are pre-settled. It is the one method that is called with the
+	// lock held.
+	flushes() bool
 }
 
 // A decision says whether a message is to be settled, and how.
@@ -69,7 +74,7 @@ func tryAgain() decision { return decision{} }
 // # The lock
 //
 // mu guards the queue and the counts. It is never held while waiting for the network, or during a
-// call of the policy or the user's code, which includes the logger. Release it with unlock. A message
+// call of the user's code, which includes the logger. Release it with unlock. A message
 // that next has returned belongs to its goroutine until that pauses or settles it.
 type workRun struct {
 	*Workers
@@ -84,20 +89,28 @@ type workRun struct {
 	stopReceiving  func()       // ends the receiving goroutine, and takes what has arrived
 	seed           maphash.Seed // of fingerprints
 	handlers       sync.WaitGroup
-	emptied        chan struct{} // signals that held has become 0 while draining
 
-	mu       sync.Mutex // guards the fields below
-	queue    *workQueue
-	paused   map[*work]*time.Timer
-	absent   map[uint64][]*absence // by fingerprint
-	held     int                   // received and not settled
-	credit   int                   // unused credit of the link
-	draining bool                  // issue no more credit
-	full     bool                  // a handler is free, but no more can be held
-	wasFull  bool                  // at the last unlock
-	ended    chan struct{}         // closed when end is set
-	end      error                 // why the run ends
-	lost     bool                  // the link
+	mu sync.Mutex // guards the fields below
+	workFlow
+	queue   *workQueue
+	running map[*work]time.Time // since when
+	paused  map[*work]*time.Timer
+	absent  map[uint64][]*absence // by fingerprint
+	changed chan struct{}         // if not nil, unlock closes it
+	sorting bool                  // no handler starts yet
+	full    bool                  // a handler is free, but no more can be held
+	wasFull bool                  // at the last unlock
+	ended   chan struct{}         // closed when end is set
+	end     error                 // why the run ends
+	lost    bool                  // the link
+}
+
+func newWorkRun(w *Workers, policy workPolicy, link workSource, size *window.Window) *workRun {
+	return &workRun{
+		Workers: w, policy: policy, link: link, seed: maphash.MakeSeed(), workFlow: workFlow{window: size},
+		queue: newWorkQueue(w.Handlers), sorting: size.Shuffled(), ended: make(chan struct{}),
+		running: map[*work]time.Time{}, paused: map[*work]*time.Timer{}, absent: map[uint64][]*absence{},
+	}
 }
 
 // run handles messages until ctx or the link ends, and returns the reason.
@@ -109,30 +122,34 @@ func (r *workRun) run(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	r.queue, r.seed = newWorkQueue(r.Handlers), maphash.MakeSeed()
-	r.paused, r.absent = map[*work]*time.Timer{}, map[uint64][]*absence{}
-	r.stopping, r.ended, r.emptied = ctx.Done(), make(chan struct{}), make(chan struct{}, 1)
-	if err := r.issueCredit(); err != nil {
+	r.mu.Lock()
+	err := r.issueCredit()
+	r.unlock()
+	if err != nil {
 		return fmt.Errorf("amqpjms: workers: open the receiver with a Credit of -1, for one Run: %w", err)
 	}
 	lasting := context.WithoutCancel(ctx)
+	r.stopping = ctx.Done()
 	r.working, r.cancelHandlers = context.WithCancel(lasting)
 	defer r.cancelHandlers()
 	r.startReceiving(lasting)
+	if r.sorting {
+		r.restoreOrder(lasting)
+	}
 	select {
 	case <-r.stopping:
 	case <-r.ended:
 	}
-	if r.flushes() {
-		r.flush(lasting, ctx.Err())
-	} else {
-		r.stop(lasting, ctx.Err())
-	}
+	r.stop(lasting, ctx.Err())
 	return r.releaseRest(lasting)
 }
 
-// unlock releases r.mu, and then tells the policy if the run has just stalled.
+// unlock releases r.mu and wakes awaitState. It then tells the policy if the run has just stalled.
 func (r *workRun) unlock() {
+	if r.changed != nil {
+		close(r.changed)
+		r.changed = nil
+	}
 	stalled := r.full && !r.wasFull
 	r.wasFull = r.full
 	r.mu.Unlock()
@@ -141,17 +158,46 @@ func (r *workRun) unlock() {
 	}
 }
 
+// awaitState waits until reached, which it calls with r.mu held, returns true, or ctx or the run ends.
+// Only the caller's goroutine uses it.
+func (r *workRun) awaitState(ctx context.Context, reached func() bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for ctx.Err() == nil && r.end == nil && !reached() {
+		changed := make(chan struct{})
+		r.changed = changed
+		r.mu.Unlock()
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+		r.mu.Lock()
+	}
+}
+
+// after makes a change after a time, with r.mu held, unless the run has ended by then.
+func (r *workRun) after(wait time.Duration, change func()) *time.Timer {
+	return time.AfterFunc(wait, func() {
+		r.mu.Lock()
+		defer r.unlock()
+		if r.end == nil {
+			change()
+			r.start()
+		}
+	})
+}
+
 // startReceiving starts the receiving goroutine.
 func (r *workRun) startReceiving(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	var receiver sync.WaitGroup
-	r.stopReceiving = func() {
+	r.stopReceiving = sync.OnceFunc(func() {
 		cancel()
 		receiver.Wait()
 		for m := r.link.Prefetched(); m != nil; m = r.link.Prefetched() {
 			r.take(m)
 		}
-	}
+	})
 	receiver.Go(func() { r.receive(ctx) })
 }
 
@@ -182,17 +228,18 @@ func (r *workRun) take(m *amqp.Message) {
 	if j.sum = fingerprint(r.seed, j.view); j.err == nil {
 		j.key, j.err = r.key(j.view)
 	}
+	j.size, j.count = len(j.view.Encoded()), r.Consumer.Peer.deliveries(j.view)
 	r.mu.Lock()
 	defer r.unlock()
-	r.credit--
-	r.held++
+	j.overtakes = r.load().Waiting() > 0 && (j.key.IsZero() || r.queue.groups.Owner(j.key) == nil)
+	r.arrived(j)
 	r.enqueue(j)
 	r.start()
 }
 
-// start starts a goroutine for a message that can be handled now, if there is one. r.mu is held.
+// start starts a goroutine for each message that can be handled now. r.mu is held.
 func (r *workRun) start() {
-	if j := r.next(); j != nil {
+	for j := r.next(); j != nil; j = r.next() {
 		r.active.Add(1)
 		r.handlers.Go(func() { r.work(j) })
 	}
@@ -201,15 +248,17 @@ func (r *workRun) start() {
 // next returns a message to handle now, or nil if there is none or the run ends. It must be called
 // after each change to the queue, with r.mu held.
 func (r *workRun) next() *work {
-	if r.end != nil || isDone(r.stopping) && !r.flushes() {
+	if r.end != nil || r.sorting || isDone(r.stopping) && !r.policy.flushes() {
 		return nil
+	}
+	j := r.queue.next()
+	if j != nil {
+		r.running[j] = time.Now()
 	}
 	if err := r.issueCredit(); err != nil {
 		r.lose(err)
 		return nil
 	}
-	j := r.queue.next()
-	r.full = r.held >= r.Held && r.queue.free > 0
 	return j
 }
 
@@ -231,7 +280,7 @@ func (r *workRun) work(j *work) {
 // call returns the decision for a message, or else why it failed.
 func (r *workRun) call(j *work) (_ decision, err error) {
 	switch {
-	case j.decision.final: // it was only paced
+	case j.paced:
 		return j.decision, nil
 	case j.err != nil:
 		return decision{}, j.err
@@ -252,14 +301,12 @@ func (r *workRun) handled(j *work, d decision, err error) *work {
 	}
 	if err != nil {
 		if d = r.policy.failed(r.working, &j.delivery, err); !d.final {
-			j.retries++
-			return r.pause(j, r.backoff(j.retries))
+			return r.pause(j, r.backoff(j.retries+1))
 		}
 		j.err = err
 	}
-	paced := j.decision.final
 	j.decision = d
-	if !paced && j.returns > 0 && r.returns(d.outcome) {
+	if !j.paced && j.returns > 0 && r.returns(d.outcome) {
 		return r.pause(j, j.pace())
 	}
 	return r.conclude(j)
@@ -298,8 +345,16 @@ func (r *workRun) conclude(j *work) *work {
 	} else {
 		r.queue.done(j)
 	}
-	if r.held -= 1 + len(behind); r.held == 0 && r.draining && len(r.emptied) == 0 {
-		r.emptied <- struct{}{}
+	if r.progressed = time.Now(); d.err == nil && !d.expired {
+		r.window.Succeeded(1, r.progressed.Sub(r.running[j]))
+		if d.overtakes {
+			r.window.Widen()
+		}
+	}
+	delete(r.running, j)
+	r.settled(&d)
+	for _, later := range behind {
+		r.settled(&later.delivery)
 	}
 	if err != nil {
 		r.lose(err)
@@ -333,6 +388,12 @@ func (r *workRun) pause(j *work, wait time.Duration) *work {
 	r.mu.Lock()
 	defer r.unlock()
 	r.queue.pause()
+	delete(r.running, j)
+	if j.paced = j.decision.final; j.paced {
+		r.paced++
+	} else if j.retries++; j.retries == 1 {
+		r.retrying++
+	}
 	if !j.key.IsZero() && !r.holdsGroup(j) {
 		r.queue.ungroup(j)
 	}
@@ -340,14 +401,9 @@ func (r *workRun) pause(j *work, wait time.Duration) *work {
 		r.queue.resume(j) // for the rest
 		return nil
 	}
-	r.paused[j] = time.AfterFunc(wait, func() {
-		r.mu.Lock()
-		defer r.unlock()
-		if r.end == nil {
-			delete(r.paused, j)
-			r.queue.resume(j)
-			r.start()
-		}
+	r.paused[j] = r.after(wait, func() {
+		delete(r.paused, j)
+		r.queue.resume(j)
 	})
 	return r.next()
 }

@@ -11,26 +11,26 @@ import (
 func (r *workRun) stop(ctx context.Context, why error) {
 	grace, cancel := r.withGrace(ctx)
 	defer cancel()
+	// Whether there is anything to release, and so a need to catch up, depends on the running handlers.
+	r.awaitState(grace, func() bool { return !r.window.Behind() || len(r.running) == 0 })
+	r.catchUp(grace)
+	r.withdrawCredit(ctx)
+	if r.policy.flushes() {
+		r.flush(grace)
+	}
 	r.mu.Lock()
 	r.finish(why)
 	r.unlock()
-	r.withdrawCredit(ctx)
 	await(grace, &r.handlers)
 	r.stopReceiving()
 }
 
-// flush is like stop, but first handles the held messages, which are pre-settled.
-func (r *workRun) flush(ctx context.Context, why error) {
-	grace, cancel := r.withGrace(ctx)
-	defer cancel()
-	r.withdrawCredit(ctx)
-	r.awaitEmpty(grace)
+// flush waits until the held messages, which are pre-settled, have been handled.
+func (r *workRun) flush(grace context.Context) {
+	empty := func() bool { return r.held == 0 }
+	r.awaitState(grace, empty)
 	r.stopReceiving()
-	r.awaitEmpty(grace) // for those that arrived last
-	r.mu.Lock()
-	r.finish(why)
-	r.unlock()
-	await(grace, &r.handlers)
+	r.awaitState(grace, empty) // for those that arrived last
 }
 
 // finish lets no more handlers start. The first reason counts. r.mu is held.
@@ -66,10 +66,13 @@ func (r *workRun) releaseRest(ctx context.Context) error {
 		r.cancelHandlers()
 		overrun("handlers still running", int(n))
 	}
-	if r.flushes() && !r.lost && r.held > 0 {
+	if r.policy.flushes() && !r.lost && r.held > 0 {
 		overrun("pre-settled messages not handled", r.held)
 	}
 	r.forgetAll()
+	if r.lost {
+		r.window.Lost(r.held + r.credit)
+	}
 	end, lost, rest := r.end, r.lost, r.queue.rest()
 	r.unlock()
 	if lost {
@@ -89,25 +92,6 @@ func (r *workRun) withGrace(ctx context.Context) (context.Context, func()) {
 		return ctx, func() {}
 	}
 	return context.WithTimeout(ctx, r.Grace)
-}
-
-// awaitEmpty waits until no message is held, or ctx or the run ends.
-func (r *workRun) awaitEmpty(ctx context.Context) {
-	for {
-		r.mu.Lock()
-		held := r.held
-		r.unlock()
-		if held == 0 {
-			return
-		}
-		select {
-		case <-r.emptied:
-		case <-r.ended:
-			return
-		case <-ctx.Done():
-			return
-		}
-	}
 }
 
 // await waits for wg or the end of ctx.

@@ -1,0 +1,195 @@
+// Package window decides how many messages a consumer holds.
+//
+// A held message is not free. Its lock runs, no other replica gets it, and a broker may count the
+// delivery against it although no handler has seen it. So a window has a message for each handler, and
+// more only for one of three reasons:
+//
+//   - The reserve keeps fast handlers busy while further messages are on their way.
+//   - Reading past messages that wait for a retry or their group finds work for an idle handler.
+//   - Catching up takes all returned messages from a broker that would reorder them otherwise.
+//
+// Care overrides these. A consumer that starts with messages which were delivered several times takes
+// them one by one, since one of them may be what ended the last process.
+//
+// The package is only arithmetic: it reads no clock and has no lock.
+package window
+
+import "time"
+
+const (
+	// WidenEvery is how often to call [Window.Widen] while a handler is idle and the window is full.
+	WidenEvery = 800 * time.Millisecond
+
+	// CareLimit is how long after the first message to call [Window.EndCare].
+	CareLimit = 10 * time.Second
+
+	horizon   = 100 * time.Millisecond // of work in the reserve
+	maxBytes  = 64 << 20
+	suspect   = 3  // the delivery from which a message needs care
+	worn      = 16 // the delivery from which it is close to RabbitMQ's default limit of 20
+	smoothing = 8  // the number of samples in a moving average
+)
+
+// A Window belongs to one consumer, over all its links.
+type Window struct {
+	base, most int
+	fixed      bool
+	link       Link
+
+	careful bool
+	last    Arrival // on this link
+
+	reserve int
+	took    time.Duration // by a handler, on average
+	size    int           // of a message, on average
+
+	past      int // how many waiting messages may be read past
+	fruitless int // arrivals since the last success
+
+	returned int // arrivals in a row that were delivered before, from the first with a group
+	carried  int // the size at the end of the last link
+	shuffled int // new messages to come until the broker's order is trusted again
+}
+
+// A Link describes the way to the broker.
+type Link struct {
+	RoundTrip time.Duration
+
+	// Reorders is set if the broker puts a returned message behind those that returned before.
+	Reorders bool
+
+	// CountsReleases is set if even a clean stop uses up a delivery of each held message.
+	CountsReleases bool
+}
+
+// An Arrival describes a received message.
+type Arrival struct {
+	Bytes    int
+	Delivery int // 1 for the first
+	Grouped  bool
+}
+
+// A Load describes what a consumer holds now.
+type Load struct {
+	Held, Bytes int
+	Active      int  // of the held messages, those that do not wait
+	Paced       int  // those that are given up but keep coming back, which must not take the place of others
+	Idle        bool // a handler is free, so the others wait for a retry or their group
+}
+
+// Waiting returns the number of messages that an idle handler cannot take.
+func (l Load) Waiting() int {
+	if !l.Idle {
+		return 0
+	}
+	return l.Held - l.Active - l.Paced
+}
+
+// New returns a window for handlers that work on base messages at once. It never exceeds most.
+func New(base, most int) *Window { return &Window{base: base, most: most, careful: true} }
+
+// Fixed returns a window whose size is always n.
+func Fixed(n int) *Window { return &Window{most: n, fixed: true} }
+
+// Size returns how many messages the consumer should hold or have asked for.
+func (w *Window) Size(l Load) int {
+	if w.fixed {
+		return w.most
+	}
+	if l.Idle && l.Waiting() == 0 {
+		w.past = 0
+	}
+	past := 0
+	if l.Waiting() > 0 {
+		past = min(1+w.past, l.Waiting()+w.fruitless)
+	}
+	size := w.base + w.reserve + past
+	switch {
+	case w.Careful() && l.Active > 0:
+		size = 1
+	case w.Careful():
+		size = 1 + past
+	case w.last.Delivery == 0:
+		size = max(size, w.carried)
+	case w.returned > 0: // in growing steps, as the last one takes new messages too
+		size = max(size, l.Held+(w.returned+1)/2)
+	}
+	return min(size+l.Paced, w.Limit(l))
+}
+
+// Limit returns the largest size that the count and the bytes of messages allow.
+func (w *Window) Limit(l Load) int {
+	if w.fixed {
+		return w.most
+	}
+	return min(max(l.Held+(maxBytes-l.Bytes)/max(w.size, 1), w.base), w.most)
+}
+
+// Careful reports whether messages are taken one by one.
+func (w *Window) Careful() bool { return w.careful || w.worn() }
+
+func (w *Window) worn() bool { return w.link.CountsReleases && w.last.Delivery >= worn }
+
+// EndCare ends the care with which a consumer starts.
+func (w *Window) EndCare() { w.careful = false }
+
+// Attached notes a new link.
+func (w *Window) Attached(l Link) {
+	if !w.fixed {
+		w.link, w.last, w.returned = l, Arrival{}, 0
+	}
+}
+
+// Lost notes that the link was lost while n messages were held or asked for.
+func (w *Window) Lost(n int) {
+	if w.carried = n; w.returned > 0 && w.Behind() && n <= w.most/2 {
+		w.careful, w.shuffled = false, w.most
+	}
+	if w.Shuffled() {
+		w.carried = w.most
+	}
+}
+
+// Behind reports whether the broker may have returned messages that the consumer should take before it
+// returns any. It is false if that could cost them their last delivery.
+func (w *Window) Behind() bool {
+	return w.link.Reorders && (w.returned > 0 || w.last.Delivery == 0) && !w.worn()
+}
+
+// Shuffled reports whether a link was lost while the consumer was behind. The messages that it held
+// then come after later ones, but can be told by their higher delivery counts.
+func (w *Window) Shuffled() bool { return w.shuffled > 0 }
+
+// Arrived notes a received message.
+func (w *Window) Arrived(a Arrival) {
+	w.last, w.size = a, average(w.size, a.Bytes)
+	w.careful = w.careful && a.Delivery >= suspect
+	w.fruitless = min(w.fruitless+1, w.most)
+	switch {
+	case a.Delivery == 1:
+		w.returned, w.shuffled = 0, max(w.shuffled-1, 0)
+	case w.link.Reorders && (a.Grouped || w.returned > 0):
+		w.returned = min(w.returned+1, 2*w.most)
+	}
+}
+
+// Succeeded notes that one call of a handler has finished n messages.
+func (w *Window) Succeeded(n int, took time.Duration) {
+	w.took, w.fruitless = average(w.took, max(took, 1)), 0
+	enough := time.Duration(w.base) * (horizon + w.link.RoundTrip) / w.took
+	if w.link.RoundTrip > w.took/10 { // or handlers would spend a tenth of their time waiting
+		enough = max(enough, 1)
+	}
+	w.reserve = min(w.reserve+n, int(min(enough, time.Duration(w.most))))
+}
+
+// Widen doubles how far the consumer may read while a handler is idle.
+func (w *Window) Widen() { w.past = min(2*w.past+w.base, w.most) }
+
+// average adds a sample to a moving average, which is 0 before the first.
+func average[T int | time.Duration](old, sample T) T {
+	if old == 0 {
+		return sample
+	}
+	return old + (sample-old)/smoothing
+}

@@ -1,0 +1,41 @@
+package window
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+)
+
+// internal/clienttest tests the window through the Client. These rows would be costly there.
+func TestSize(t *testing.T) {
+	const ms, mib = time.Millisecond, 1 << 20
+	quorum := Link{Reorders: true, CountsReleases: true}
+	for _, row := range []struct {
+		name    string
+		link    Link
+		arrival Arrival
+		took    time.Duration
+		load    Load
+		want    int
+	}{
+		{"the reserve covers a round trip", Link{RoundTrip: 50 * ms}, Arrival{Delivery: 1}, 10 * ms, Load{}, 1 + 15},
+		{"a slow handler far away has one spare", Link{RoundTrip: 100 * ms}, Arrival{Delivery: 1}, 500 * ms, Load{}, 2},
+		{"64 MiB", Link{}, Arrival{Delivery: 1, Bytes: 4 * mib}, 0, Load{}, 16},
+		{"held bytes count", Link{}, Arrival{Delivery: 1, Bytes: mib}, 0, Load{Held: 1, Bytes: 60 * mib}, 1 + 4},
+		{"a handler gets a message of any size", Link{}, Arrival{Delivery: 1, Bytes: 200 * mib}, 0, Load{}, 1},
+		{"returned groups are all taken", quorum, Arrival{Delivery: 15, Grouped: true}, time.Second, Load{}, 256},
+		{"unless they have few deliveries left", quorum, Arrival{Delivery: 16, Grouped: true}, 0, Load{}, 1},
+		{"or the broker keeps their places", Link{}, Arrival{Delivery: 2, Grouped: true}, time.Second, Load{}, 1},
+		{"returned messages without a group", quorum, Arrival{Delivery: 2}, time.Second, Load{}, 1},
+	} {
+		w := New(1, 256)
+		w.Attached(row.link)
+		w.EndCare()
+		for range 1000 {
+			w.Arrived(row.arrival)
+			w.Succeeded(1, row.took)
+		}
+		assert.Equal(t, row.want, w.Size(row.load), row.name)
+	}
+}
