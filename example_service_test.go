@@ -9,9 +9,11 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"errors"
+	"expvar"
 	"flag"
 	"fmt"
 	"log"
+	"net/http"
 	"os"
 	"os/signal"
 	"slices"
@@ -439,6 +441,120 @@ func ExampleDial_tls() {
 	}
 	options := &amqpjms.ClientOptions{Conn: amqp.ConnOptions{TLSConfig: &tls.Config{RootCAs: roots}}}
 	client, err := amqpjms.Dial(ctx, "amqps://localhost:5671", options)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(context.Background())
+}
+
+// A handler that takes its way to reply as a function can be tested without a broker. The service
+// passes client.Reply.
+func ExampleClient_Reply_unitTest() {
+	type replyFunc func(context.Context, amqpjms.View, *amqpjms.Message) error
+	quotePrices := func(reply replyFunc) func(context.Context, amqpjms.View) error {
+		return func(ctx context.Context, request amqpjms.View) error {
+			article, err := request.Text()
+			if err != nil {
+				return amqpjms.Permanent(err)
+			}
+			return reply(ctx, request, amqpjms.NewText(article.Or("")+" cost 42 EUR"))
+		}
+	}
+
+	handle := quotePrices(func(_ context.Context, _ amqpjms.View, m *amqpjms.Message) error {
+		fmt.Println("reply:", m.Body.Value)
+		return nil
+	})
+	for _, request := range []*amqp.Message{{Value: "apples"}, {Value: int64(7)}} {
+		err := handle(context.Background(), amqpjms.Consumer{}.View(request, time.Now()))
+		fmt.Println("given up:", errors.Is(err, amqpjms.ErrPermanent))
+	}
+	// Output:
+	// reply: apples cost 42 EUR
+	// given up: false
+	// given up: true
+}
+
+// Attempts starts again with each delivery, so it cannot stop a message that ends the process. The
+// broker's count can, if the handler checks it first. Keep the limit below the broker's own.
+func ExampleView_DeliveryCount() {
+	handle := func(_ context.Context, order amqpjms.View) error {
+		if n := order.DeliveryCount(); n > 5 {
+			return amqpjms.Permanent(fmt.Errorf("delivered %d times", n))
+		}
+		fmt.Println("working on delivery", order.DeliveryCount())
+		return nil
+	}
+
+	for _, failures := range []uint32{0, 4, 5} {
+		m := &amqp.Message{Header: &amqp.MessageHeader{DeliveryCount: failures}}
+		if err := handle(context.Background(), amqpjms.Consumer{}.View(m, time.Now())); err != nil {
+			fmt.Println("given up:", err)
+		}
+	}
+	// Output:
+	// working on delivery 1
+	// working on delivery 5
+	// given up: delivered 6 times
+}
+
+// A service serves a readiness probe at /ready, and its counters at /debug/vars.
+func ExampleClient_Status() {
+	client, err := amqpjms.Dial(context.Background(), "amqp://127.0.0.1", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(context.Background())
+
+	http.HandleFunc("/ready", func(w http.ResponseWriter, _ *http.Request) {
+		if err := client.Status().Err; err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		}
+	})
+	expvar.Publish("amqpjms", expvar.Func(func() any {
+		s := client.Status()
+		vars := map[string]int64{"reconnects": s.Reconnects, "sent": s.Sent, "not_sent": s.NotSent, "unknown": s.Unknown}
+		for _, c := range s.Consumers {
+			vars["held"] += int64(c.Held)
+			vars["handled"] += c.Handled
+			vars["retried"] += c.Retried
+			vars["given_up"] += c.GivenUp
+			vars["busy_ms"] = max(vars["busy_ms"], c.Busy.Milliseconds())
+		}
+		return vars
+	}))
+	log.Print(http.ListenAndServe("127.0.0.1:8080", nil)) // while other goroutines send and consume
+}
+
+// A service that may start before its broker waits for it, but not with a wrong password.
+func ExampleDial_waitForBroker() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	const url = "amqp://127.0.0.1"
+
+	starting, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	client, err := amqpjms.Dial(starting, url, nil)
+	for err != nil && starting.Err() == nil && !errors.Is(err, amqpjms.ErrUnauthorized) {
+		log.Printf("waiting for the broker: %v", err)
+		time.Sleep(time.Second)
+		client, err = amqpjms.Dial(starting, url, nil)
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(context.Background())
+}
+
+// The password is in a file that may change while the service runs.
+func ExampleDial_changingPassword() {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	credentials := func(context.Context) (user, password string, err error) {
+		secret, err := os.ReadFile("broker-password")
+		return "billing", strings.TrimRight(string(secret), "\r\n"), err
+	}
+	client, err := amqpjms.Dial(ctx, "amqps://localhost", &amqpjms.ClientOptions{Credentials: credentials})
 	if err != nil {
 		log.Fatal(err)
 	}
