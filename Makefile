@@ -13,9 +13,11 @@
 # bench-peers       is like bench, with Qpid JMS, proton-j, Broker-J, Artemis and ActiveMQ Classic
 # bench-peers-once  runs each JVM benchmark once, without measuring
 # bench-client      compares the Client with plain go-amqp and Qpid JMS, on Artemis
+# bench-window      compares the Client's rate with that of the last release
 #
 # interop           runs live tests with ActiveMQ Classic, Broker-J, Artemis, RabbitMQ 4.2 and a JMS application
 # interop-rabbitmq  runs them with RabbitMQ 4.0 and 4.3
+# interop-clusters  runs the tests with several brokers, and the ledger across a failover of each cluster
 # interop-ledger    sends 100,000 messages in 1,000 groups through Clients under faults, on each
 #                   broker of make interop
 # interop-workers   sends 100,000 messages in 1,000 groups through Workers on each broker except
@@ -32,7 +34,7 @@ COUNTS ?= 6
 # -race needs a supported platform, cgo and a C compiler.
 race = $(shell $(GO) list -race unsafe >/dev/null 2>&1 && set -- $$($(GO) env CC) && command -v "$$1" >/dev/null && echo -race)
 
-.PHONY: demo test race test-long staticcheck compatible format vet build unit fuzz lint bench bench-peers bench-peers-once bench-client jvm broker ask interop-java interop interop-rabbitmq interop-ledger interop-workers
+.PHONY: demo test race test-long staticcheck compatible format vet build unit fuzz lint bench bench-peers bench-peers-once bench-client bench-window jvm broker ask interop-java interop interop-rabbitmq interop-clusters interop-ledger interop-workers
 
 demo:
 	@$(GO) run ./internal/cmd/jmswire demo
@@ -105,6 +107,9 @@ bench-peers-once: jvm
 bench-client:
 	$(GO) test -tags interop -run '^$$' -bench '^BenchmarkClient$$' -benchtime 1x ./internal/interop
 
+bench-window:
+	@GO=$(GO) internal/bench/window/run
+
 jvm:
 	@for tool in java javac mvn; do \
 		command -v $$tool >/dev/null || { echo "$$tool is missing: this needs a JDK (17 or later) and Maven"; exit 1; }; \
@@ -127,10 +132,13 @@ interop-java:
 
 # -v prints the table of results. The tests report missing programs.
 interop:
-	$(GO) test -tags interop -count=1 -v -parallel 4 -timeout 20m -skip '^(TestRabbitMQ|TestWorkers)$$' ./internal/interop
+	$(GO) test -tags interop -count=1 -v -parallel 4 -timeout 20m -skip '^(TestRabbitMQ|TestWorkers|TestClusterLong.*)$$' ./internal/interop
 
 interop-rabbitmq:
 	$(GO) test -tags interop -count=1 -v -timeout 25m -run '^TestRabbitMQ$$' ./internal/interop
+
+interop-clusters:
+	$(GO) test -tags interop -count=1 -v -timeout 25m -run '^TestCluster' ./internal/interop
 
 interop-ledger:
 	AMQPJMS_LONG=1 $(GO) test -tags interop -count=1 -v -parallel 1 -timeout 60m -run '^TestLedger$$' ./internal/interop

@@ -5,8 +5,9 @@ package interop
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
-	"net/url"
+	"net"
 	"runtime"
 	"strconv"
 	"strings"
@@ -29,7 +30,7 @@ func TestLedger(t *testing.T) {
 	run := func(name string, b broker, queueType string) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := startLedger(t, b, queueType, testsize.Pick(4000, 100_000), testsize.Pick(100, 1000))
+			r := startLedger(t, cluster{broker: b, servers: []*server{b.own(t)}}, queueType, testsize.Pick(4000, 100_000), testsize.Pick(100, 1000))
 			defer r.with(func() { r.audit(t) })
 			others := []ledgerFault{r.silence, r.killConsumer, r.restartBroker, r.replaceConsumer, r.restartBroker}
 			var faults []ledgerFault
@@ -59,8 +60,8 @@ const (
 type ledgerRun struct {
 	*book
 	t           *testing.T
-	broker      broker
-	server      *server
+	cluster     cluster
+	server      *server // the one that the Clients use
 	queue, dead node
 	declared    time.Time
 	log         *slog.Logger
@@ -71,10 +72,10 @@ type ledgerRun struct {
 	sends    atomic.Int64 // that have returned
 }
 
-func startLedger(t *testing.T, b broker, queueType string, messages, groups int) *ledgerRun {
-	r := &ledgerRun{t: t, broker: b, server: b.own(t)}
+func startLedger(t *testing.T, c cluster, queueType string, messages, groups int) *ledgerRun {
+	r := &ledgerRun{t: t, cluster: c, server: c.servers[0]}
 	r.book = newBook(messages, func(n serial) int { return int(n) / ledgerBurst % groups })
-	s := &site{client: b.dial(t, r.server.hostPort), name: "ledger"}
+	s := &site{client: c.dial(t, r.server.hostPort), name: "ledger"}
 	if queueType == "quorum" {
 		r.queue, r.dead = s.typed(t, "work", queueType), s.typed(t, "dead", queueType)
 	} else {
@@ -95,22 +96,54 @@ func startLedger(t *testing.T, b broker, queueType string, messages, groups int)
 	return r
 }
 
-// A ledgerClient is a Client behind a proxy of its own.
+// A ledgerClient is a Client behind proxies of its own.
 type ledgerClient struct {
 	*amqpjms.Client
-	proxy *faultProxy
+	proxy ledgerProxies
+}
+
+// ledgerProxies holds a proxy for the address of each server.
+type ledgerProxies map[string]*faultProxy
+
+func (ps ledgerProxies) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	p, ok := ps[address]
+	if !ok {
+		return nil, fmt.Errorf("%s is not a server of this test", address)
+	}
+	return new(net.Dialer).DialContext(ctx, network, p.hostPort)
+}
+
+func (ps ledgerProxies) cut() {
+	for _, p := range ps {
+		p.cut()
+	}
+}
+
+func (ps ledgerProxies) silence() {
+	for _, p := range ps {
+		p.silence()
+	}
+}
+
+func (ps ledgerProxies) idle() bool {
+	for _, p := range ps {
+		if !p.idle() {
+			return false
+		}
+	}
+	return true
 }
 
 func (r *ledgerRun) dial(name string, tap func() proxyTaps) ledgerClient {
-	c := ledgerClient{proxy: startFaultProxy(r.t, r.server.hostPort, tap)}
-	u := url.URL{Scheme: "amqp", Host: c.proxy.hostPort}
-	if r.broker.user != "" {
-		u.User = url.UserPassword(r.broker.user, r.broker.password)
+	c := ledgerClient{proxy: ledgerProxies{}}
+	for _, s := range r.cluster.servers {
+		c.proxy[s.hostPort] = startFaultProxy(r.t, s.hostPort, tap)
 	}
-	options := &amqpjms.ClientOptions{Conn: amqp.ConnOptions{IdleTimeout: 5 * time.Second}, Logger: r.log.With("client", name)}
+	options := r.cluster.options()
+	options.DialContext, options.Conn.IdleTimeout, options.Logger = c.proxy.dial, 5*time.Second, r.log.With("client", name)
 	var err error
 	for range 3 { // on a busy machine, a broker can miss so short a timeout
-		if c.Client, err = amqpjms.Dial(patiently(r.t), u.String(), options); err == nil {
+		if c.Client, err = amqpjms.Dial(patiently(r.t), r.cluster.url(0), &options); err == nil {
 			break
 		}
 	}
@@ -206,7 +239,7 @@ func (r *ledgerRun) send(n serial) {
 // finish reads the dead letters without a Client, waits until no message is missing, and closes.
 func (r *ledgerRun) finish() {
 	r.close(r.producer)
-	dead, err := r.broker.connect(r.t, r.server.hostPort).tryOpen(r.t, r.dead, amqp.ReceiverOptions{Credit: 500})
+	dead, err := r.cluster.connect(r.t, r.server.hostPort).tryOpen(r.t, r.dead, amqp.ReceiverOptions{Credit: 500})
 	require.NoError(r.t, err)
 	r.await("the missing messages", func() bool {
 		for m := dead.Prefetched(); m != nil; m = dead.Prefetched() {
@@ -240,6 +273,22 @@ func (r *ledgerRun) restartBroker(traffic func()) {
 	time.Sleep(quorumQueueSaved - time.Since(r.declared))
 	traffic()
 	r.server.restart(r.t)
+}
+
+// failOver kills the broker that the Clients use, and waits until both have moved to another. It
+// starts the broker again only if no other has its messages.
+func (r *ledgerRun) failOver(traffic func()) {
+	time.Sleep(quorumQueueSaved - time.Since(r.declared))
+	traffic()
+	dead := r.cluster.serverAt(r.producer.Status().Address)
+	dead.kill(r.t)
+	for _, c := range []ledgerClient{r.producer, r.consumer.ledgerClient} {
+		awaitMove(r.t, c.Client, dead)
+	}
+	r.server = r.cluster.serverAt(r.consumer.Status().Address)
+	if r.cluster.separateStores {
+		dead.restart(r.t)
+	}
 }
 
 // killConsumer ends the consumer as a crash would: handlers stop halfway and nothing more is settled.

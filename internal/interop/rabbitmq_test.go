@@ -65,14 +65,18 @@ func installedRabbitMQ() broker {
 	b := rabbitMQ("4.2", "")
 	b.configure = func(t testing.TB) *server {
 		dir := t.TempDir()
-		path := filepath.Join(cache(t), "rabbitmq", "bin") + string(os.PathListSeparator) + os.Getenv("PATH")
 		return rabbitServer(t, func(ports ...string) *exec.Cmd {
-			cmd := exec.Command("./rabbitmq.sh", append([]string{dir}, ports...)...)
-			cmd.Env = append(os.Environ(), "PATH="+path)
-			return cmd
+			return rabbitCommand(t, append([]string{"./rabbitmq.sh", dir}, ports...)...)
 		})
 	}
 	return b
+}
+
+// rabbitCommand returns a command that finds the programs of installedRabbitMQ. As for env(1), the
+// arguments may begin with variables.
+func rabbitCommand(t testing.TB, args ...string) *exec.Cmd {
+	path := filepath.Join(cache(t), "rabbitmq", "bin") + string(os.PathListSeparator) + os.Getenv("PATH")
+	return exec.Command("env", append([]string{"PATH=" + path}, args...)...)
 }
 
 // rabbitServer configures a broker whose command takes the ports of AMQP, distribution and epmd.

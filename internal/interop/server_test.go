@@ -110,7 +110,11 @@ func (l lasting) TempDir() string {
 // embedded configures a broker that has a Java main class. README.md lists the options.
 func embedded(t testing.TB, class string, options ...string) *server {
 	t.Helper()
-	port := strconv.Itoa(freePort(t))
+	return embeddedAt(strconv.Itoa(freePort(t)), class, options...)
+}
+
+// embeddedAt is like embedded, for a broker whose port another must know in advance.
+func embeddedAt(port, class string, options ...string) *server {
 	return &server{hostPort: "127.0.0.1:" + port, launch: func(t testing.TB) *peer {
 		t.Helper()
 		cmd := java(class, append([]string{port}, options...)...)

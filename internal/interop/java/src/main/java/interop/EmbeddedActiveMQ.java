@@ -8,14 +8,18 @@ import org.apache.activemq.broker.region.policy.VMPendingQueueMessageStoragePoli
 import org.apache.activemq.broker.scheduler.memory.InMemoryJobSchedulerStore;
 import org.apache.activemq.command.ActiveMQQueue;
 
-/** ActiveMQ Classic on 127.0.0.1: {@code EmbeddedActiveMQ PORT [defaults] [data=DIR] [openwire=PORT]}. */
+/** ActiveMQ Classic on 127.0.0.1: {@code EmbeddedActiveMQ PORT [defaults] [scheduler] [data=DIR] [openwire=PORT] [network=PORT]}. */
 public final class EmbeddedActiveMQ {
     private EmbeddedActiveMQ() {}
 
     public static void main(String[] args) throws Exception {
         int port = UntilClosed.port(args);
-        Map<String, String> options = Options.of(args, "defaults", "data", "openwire");
+        Map<String, String> options = Options.of(args, "defaults", "scheduler", "data", "openwire", "network");
         BrokerService broker = new BrokerService();
+        if (options.containsKey("network")) {
+            broker.setBrokerName("second"); // the brokers of a network need different names
+            broker.addNetworkConnector("static:(tcp://127.0.0.1:" + options.get("network") + ")?useExponentialBackOff=false").setDuplex(true);
+        }
         broker.setPersistent(options.containsKey("data"));
         if (broker.isPersistent()) {
             broker.setDataDirectory(options.get("data"));
@@ -30,13 +34,15 @@ public final class EmbeddedActiveMQ {
         policies.put(new ActiveMQQueue("block.>"), small);
         broker.setDestinationPolicy(policies);
 
-        String connector = "amqp://127.0.0.1:" + port;
-        if (!options.containsKey("defaults")) {
+        if (!options.containsKey("defaults") || options.containsKey("scheduler")) {
             // Delays need the scheduler, which writes to disk unless it has a store.
             broker.setSchedulerSupport(true);
             if (!broker.isPersistent()) {
                 broker.setJobSchedulerStore(new InMemoryJobSchedulerStore());
             }
+        }
+        String connector = "amqp://127.0.0.1:" + port;
+        if (!options.containsKey("defaults")) {
             // The jms transformer converts every AMQP message to JMS and back, like a broker whose
             // consumers use several protocols.
             connector += "?transport.transformer=jms";
@@ -47,6 +53,8 @@ public final class EmbeddedActiveMQ {
         }
         broker.start();
         broker.waitUntilStarted();
+        broker.getNetworkConnectors().forEach(network ->
+                Joined.when(() -> network.activeBridges().stream().anyMatch(bridge -> bridge.getRemoteBrokerName() != null)));
 
         UntilClosed.ready(port);
         System.exit(0);

@@ -19,15 +19,15 @@ import org.apache.activemq.artemis.core.settings.impl.AddressSettings;
 import org.apache.activemq.artemis.spi.core.security.ActiveMQSecurityManager;
 
 /**
- * ActiveMQ Artemis on 127.0.0.1: {@code EmbeddedArtemis PORT [data=DIR] [login=USER:PASSWORD]}. Clients see the settings of
- * {@code artemis create}, except on addresses that begin with "block.", "fail." or "missing.".
+ * ActiveMQ Artemis on 127.0.0.1: {@code EmbeddedArtemis PORT [data=DIR] [login=USER:PASSWORD] [role=ROLE other=PORT]}.
+ * Clients see the settings of {@code artemis create}, except on addresses that begin with "block.", "fail." or "missing.".
  */
 public final class EmbeddedArtemis {
     private EmbeddedArtemis() {}
 
     public static void main(String[] args) throws Exception {
         int port = UntilClosed.port(args);
-        Map<String, String> options = Options.of(args, "data", "login");
+        Map<String, String> options = Options.of(args, "data", "login", "role", "other");
         Configuration configuration = new ConfigurationImpl()
                 .setName("interop")
                 .setJournalType(JournalType.NIO)
@@ -54,8 +54,15 @@ public final class EmbeddedArtemis {
         if (persistent) {
             configuration.setBrokerInstance(new File(options.get("data")));
         }
+        ArtemisRole role = options.containsKey("role") ? ArtemisRole.valueOf(options.get("role")) : null;
+        if (role != null) {
+            role.configure(configuration, port, Integer.parseInt(options.get("other")), options.get("login"));
+        }
         ActiveMQServer server = ActiveMQServers.newActiveMQServer(configuration, null, new OneUser(options.get("login")), persistent);
         server.start();
+        if (role != null) {
+            Joined.when(() -> role.joined(server));
+        }
 
         UntilClosed.ready(port);
         System.exit(0);
