@@ -142,9 +142,15 @@ func (c *Client) attachUntilDone(ctx, leaving context.Context, from Consumer, o 
 // isRefusal reports whether another attach would fail too. A source that existed may be missing only
 // while its broker starts.
 func isRefusal(err error, existed bool) bool {
+	const nullSource = "received detach with no error specified" // go-amqp's error has no type
+	switch {
+	case errors.Is(err, errBeginUnanswered), errors.Is(err, errAttachUnanswered):
+		return false
+	case isCondition(err, amqp.ErrCondNotFound), err.Error() == nullSource:
+		return !existed
+	}
 	return !endsLink(err) && !errors.As(err, new(*amqp.Error)) ||
-		isCondition(err, amqp.ErrCondInvalidField, amqp.ErrCondUnauthorizedAccess, amqp.ErrCondNotImplemented, amqp.ErrCondDecodeError) ||
-		isCondition(err, amqp.ErrCondNotFound) && !existed
+		isCondition(err, amqp.ErrCondInvalidField, amqp.ErrCondUnauthorizedAccess, amqp.ErrCondNotImplemented, amqp.ErrCondDecodeError)
 }
 
 // link returns the link of consumer number n, or an error if it would miss or lose messages.

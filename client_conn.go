@@ -9,16 +9,24 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/pace"
 	"github.com/amqpjms/amqpjms/internal/transport"
 )
 
 const (
-	maxSenders = 128             // idle links that a connection keeps
-	leaveLimit = 5 * time.Second // for the peer to confirm the end of a link
-	flushLimit = 2 * time.Second // for sends in flight at Close
+	maxSenders   = 128                    // idle links that a connection keeps
+	leaveLimit   = 5 * time.Second        // for the peer to confirm the end of a link
+	flushLimit   = 2 * time.Second        // for sends in flight at Close
+	answerLimit  = time.Minute            // after which an unanswered begin, detach or end costs the connection
+	cleanupPause = 200 * time.Millisecond // for a peer that cleans up after it has answered, and gives no sign when it is done
 )
 
-const errAttachUnanswered = reason("the peer did not answer the attach")
+const (
+	errBeginUnanswered  = reason("the peer did not answer the begin of a session")
+	errAttachUnanswered = reason("the peer did not answer the attach")
+)
+
+var errOneSession = ErrUnsupported.because("the connection allows only one session, so it cannot both send and receive")
 
 // A connection is one connection of a Client, with the links that end with it. Each link has a session
 // of its own, so that one which is blocked or refused harms no other.
@@ -46,6 +54,9 @@ type connection struct {
 	flushing  sync.WaitGroup // those that close waits for before it closes
 	replies   lazy[*replyQueue]
 	scheduler lazy[bool]
+
+	oldSessions, oldSubscriptions pace.Cooldown
+	requesters                    pace.Breaker[Destination] // by their temporary destinations
 
 	mu      sync.Mutex // guards the fields below, and users and used of the senders
 	senders map[Destination]*sender
@@ -96,20 +107,88 @@ func (k *connection) spawnLocked(wg *sync.WaitGroup, f func()) {
 	}
 }
 
-// withSession calls use with a new session once the peer has room for one, and waits for its end.
+// withSession is runSession for a sender, which must not wait for a receiver to end.
 func (k *connection) withSession(ctx context.Context, use func(*amqp.Session)) error {
-	select {
-	case k.sessions <- struct{}{}:
-		defer func() { <-k.sessions }()
-	case <-ctx.Done():
-		return ctx.Err()
+	if len(k.receiving) == cap(k.sessions) {
+		return errOneSession
 	}
-	session, err := k.amqp.NewSession(context.Background(), nil)
+	return k.runSession(ctx, use)
+}
+
+// runSession calls use with a new session, and waits for its end. The caller ends wanted as soon as it
+// finds that the session has failed.
+func (k *connection) runSession(wanted context.Context, use func(*amqp.Session)) error {
+	if k.peer.forgetsSessionsLate() {
+		defer k.oldSessions.Enter(wanted, leaveLimit)()
+	}
+	session, err := k.begin(wanted)
 	if err == nil {
 		use(session)
-		_ = session.Close(context.Background()) // an error means that it has ended
+		k.end(session)
 	}
 	return err
+}
+
+// begin begins a session once the peer has room for one. Unless it fails, the caller must call end.
+func (k *connection) begin(ctx context.Context) (*amqp.Session, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	select {
+	case k.sessions <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	begun, failed, late := make(chan *amqp.Session), make(chan error, 1), make(chan struct{})
+	k.spawn(&k.tasks, func() {
+		answered := k.expectAnswer("begin")
+		session, err := k.amqp.NewSession(context.Background(), nil)
+		if answered(); err != nil {
+			<-k.sessions
+			failed <- err
+			return
+		}
+		select {
+		case begun <- session:
+		case <-late:
+			k.end(session)
+		}
+	})
+	select {
+	case session := <-begun:
+		return session, nil
+	case err := <-failed:
+		return nil, err
+	case <-time.After(connectLimit):
+		close(late)
+		return nil, errBeginUnanswered
+	}
+}
+
+// end ends a session, and makes room for another.
+func (k *connection) end(session *amqp.Session) {
+	answered := k.expectAnswer("end")
+	err := session.Close(context.Background()) // an error means that it had ended
+	if answered(); err != nil && k.peer.forgetsSessionsLate() {
+		k.awaitCleanup()
+	}
+	<-k.sessions
+}
+
+// expectAnswer cuts the connection unless answered is called in time. Nothing else frees the channel
+// of a session that the peer ignores.
+func (k *connection) expectAnswer(frame string) (answered func() bool) {
+	return time.AfterFunc(answerLimit, func() {
+		k.client.log.Warn("amqpjms: no answer from the peer, will reconnect", "address", k.address, "frame", frame, "waited", answerLimit)
+		k.transport.Abort()
+	}).Stop
+}
+
+func (k *connection) awaitCleanup() {
+	select {
+	case <-time.After(cleanupPause):
+	case <-k.amqp.Done():
+	}
 }
 
 // attach calls f with a context that ends a while after wanted. Artemis can fall silent for good if a
@@ -160,11 +239,18 @@ func (k *connection) receive(ctx context.Context, from Consumer, l Link, options
 	k.spawn(&k.tasks, func() {
 		defer close(left)
 		defer func() { <-k.receiving }()
-		attached <- k.withSession(wanted, func(session *amqp.Session) {
+		if from.Shared && !from.Durable && k.peer.deletesSubscriptionsLate() {
+			defer k.oldSubscriptions.Enter(wanted, leaveLimit)()
+			defer k.awaitCleanup() // before leave returns, as another Client may be next
+		}
+		attached <- k.runSession(wanted, func(session *amqp.Session) {
 			o.session = session
-			err := k.attach(wanted, func(ctx context.Context) error { return o.attach(ctx, l, options) })
+			limited, cancel := context.WithTimeout(wanted, connectLimit)
+			defer cancel()
+			err := k.attach(limited, func(ctx context.Context) error { return o.attach(ctx, l, options) })
 			if attached <- err; err == nil {
 				<-wanted.Done()
+				defer k.expectAnswer("detach")()
 				_ = o.Leave(k.ctx) // an error means that it has ended
 			}
 		})

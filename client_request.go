@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/pace"
 )
 
 // Request sends m like [Client.Send], and waits for the reply until ctx ends. An empty correlation id
@@ -116,8 +117,9 @@ func (c *Client) requestBySelector(ctx context.Context, p Producer, m *Message, 
 
 // Reply sends m to the reply-to of a request, with its delivery mode and priority, and with the
 // correlation id and group of [View.Answer] unless m has its own. If the requester has left, Reply logs
-// that and returns nil. A missing ([ErrNoReplyTo]) or malformed reply-to is a [Permanent] error. Other
-// errors are those of [Client.Send].
+// that and returns nil. A missing ([ErrNoReplyTo]) or malformed reply-to is a [Permanent] error. So is a
+// temporary destination that has taken nothing for 30 s, and further replies to it fail without that
+// wait until it takes one again. Other errors are those of [Client.Send].
 func (c *Client) Reply(ctx context.Context, request View, m *Message) error {
 	a, err := request.Answer(c.options.Correlation)
 	if err != nil {
@@ -129,11 +131,55 @@ func (c *Client) Reply(ctx context.Context, request View, m *Message) error {
 	reply := *m
 	reply.CorrelationID, reply.GroupID = cmp.Or(m.CorrelationID, a.CorrelationID), cmp.Or(m.GroupID, a.GroupID)
 	p := Producer{Destination: a.Destination, Mode: request.DeliveryMode(), Priority: Some(uint8(request.Priority()))}
-	if _, err = c.sendMessage(ctx, p, &reply); err == nil || !c.isGone(err, a.Destination) {
+	if err = c.sendReply(ctx, p, &reply); err == nil || !c.isGone(err, a.Destination) {
 		return err
 	}
 	c.log.WarnContext(ctx, "amqpjms: reply dropped, the requester has left", "error", err)
 	return nil
+}
+
+// sendReply sends a reply, and keeps a requester that takes none from holding up all others. The time
+// without a connection does not count against a requester.
+func (c *Client) sendReply(ctx context.Context, p Producer, m *Message) error {
+	to := p.Destination
+	for to.Kind.IsTemporary() {
+		k, err := c.connection(ctx)
+		if err != nil {
+			break // sendMessage fails likewise, and counts that
+		}
+		trial := 250*time.Millisecond + 4*k.roundTrip // enough to attach and send
+		stuck := k.requesters.Do(ctx, to, trial, func(ctx context.Context) pace.Result {
+			switch _, err = c.sendMessage(ctx, p, m); {
+			case err == nil:
+				return pace.Taken
+			case errors.As(err, new(*ValueError)), errors.Is(err, ErrUnsupported), c.isGone(err, to):
+				return pace.Untried
+			}
+			return pace.NotTaken
+		})
+		switch {
+		case !stuck, errors.Is(ctx.Err(), context.Canceled), c.life.Err() != nil:
+			return err
+		case !k.lost():
+			return Permanent(stuckError(to, err))
+		case errors.Is(err, ErrOutcomeUnknown):
+			return err
+		}
+	}
+	_, err := c.sendMessage(ctx, p, m)
+	return err
+}
+
+// stuckError explains the error of a send to a stuck destination.
+func stuckError(to Destination, err error) error {
+	why := fmt.Errorf("the requester has taken no reply for %v", pace.Patience)
+	switch {
+	case !errors.Is(err, context.Canceled): // which would look like the caller's
+		return fmt.Errorf("%w; %w", err, why)
+	case errors.Is(err, ErrOutcomeUnknown):
+		return outcomeUnknown(fmt.Errorf("%s: %w", quoteDestination(to), why))
+	}
+	return notSent(to, why)
 }
 
 // isGone reports whether a send failed because its destination does not exist.
@@ -160,6 +206,9 @@ type response struct {
 
 // openReplies creates the temporary queue, and hands out its messages until it is lost.
 func (k *connection) openReplies() (*replyQueue, error) {
+	if cap(k.sessions) == 1 {
+		return nil, errOneSession
+	}
 	from := Consumer{Peer: k.peer, Destination: Destination{Kind: TemporaryQueue}}
 	l, options, err := from.receiverOptions(1, defaultHeld)
 	if err != nil {

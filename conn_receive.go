@@ -59,6 +59,9 @@ func (c Consumer) receiverOptions(k int, credit int32) (Link, *amqp.ReceiverOpti
 	if err != nil {
 		return Link{}, nil, err
 	}
+	if c.Destination.Kind == TemporaryQueue && !l.Dynamic && c.Peer.takesUnknownSourceForTopic() {
+		l.Capabilities = append(l.Capabilities, Queue.capability())
+	}
 	options, err := l.ReceiverOptions()
 	if err != nil {
 		return Link{}, nil, err

@@ -50,3 +50,15 @@ func (p *Peer) dropsUndeliverable() bool { return p.isRabbitMQ() }
 // releasesUnroutable reports whether the peer releases a message that no queue takes. From other peers
 // a release means a failure.
 func (p *Peer) releasesUnroutable() bool { return p.isRabbitMQ() }
+
+// forgetsSessionsLate reports whether the peer may drop the connection if a session begins just after it
+// has ended another.
+func (p *Peer) forgetsSessionsLate() bool { return p.Product == productBrokerJ }
+
+// deletesSubscriptionsLate reports whether the peer deletes a volatile shared subscription only after it
+// has confirmed the last detach. A consumer that attaches in between gets no messages, and no error.
+func (p *Peer) deletesSubscriptionsLate() bool { return p.Product == productArtemis }
+
+// takesUnknownSourceForTopic reports whether the peer creates a topic for a new source that lacks the
+// capability "queue", even with "temporary-queue". Messages for a queue of that name then miss it.
+func (p *Peer) takesUnknownSourceForTopic() bool { return p.Product == productArtemis }

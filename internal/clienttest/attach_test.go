@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/Azure/go-amqp"
@@ -157,5 +159,80 @@ func TestClientChecksLinkOptions(t *testing.T) {
 		}}, nil)
 		require.Equal(t, 1, g.frames("attach", "own-filter"))
 		require.Equal(t, 1, g.frames("attach", "n = 1"))
+	})
+}
+
+func TestClientRetriesUnansweredAttach(t *testing.T) {
+	withRigs(t, map[string]string{"attach": "attach", "begin": "begin"}, func(t *testing.T, g *rig, frame string) {
+		start := time.Now()
+		ignores := func(name string) bool { return name == frame && time.Since(start) < 25*time.Second }
+		g.broker.Answer = func(amqptest.Attach) amqptest.Answer { return amqptest.Answer{Silence: ignores("attach")} }
+		g.dialAndIgnoreBegins(func(int) bool { return ignores("begin") })
+		g.publish("q", "1")
+		g.consume(fromQueue("q"), nil, nil)
+		require.ErrorContains(t, g.Status().Err, "not attached yet")
+		time.Sleep(25 * time.Second)
+		require.ErrorContains(t, g.Status().Err, "did not answer the "+frame)
+		require.Contains(t, g.logs.String(), "did not answer the "+frame)
+		time.Sleep(25 * time.Second)
+		require.Equal(t, "1", g.handled.String())
+		require.NoError(t, g.Status().Err)
+		require.Zero(t, g.Status().Reconnects)
+	})
+}
+
+func TestClientWaitsForDeletedQueue(t *testing.T) {
+	withRigs(t, map[string]amqptest.Answer{
+		"not found":                    {Refuse: "amqp:not-found"},
+		"null source without an error": {RefuseSilently: true},
+	}, func(t *testing.T, g *rig, refusal amqptest.Answer) {
+		var deleted atomic.Bool
+		g.broker.Answer = func(amqptest.Attach) amqptest.Answer {
+			if deleted.Load() {
+				return refusal
+			}
+			return amqptest.Answer{}
+		}
+		g.dial()
+		ended := g.consume(fromQueue("q"), nil, nil)
+		deleted.Store(true)
+		g.broker.Detach("q")
+		time.Sleep(time.Minute)
+		require.Empty(t, ended)
+		require.ErrorContains(t, g.Status().Err, `consume from queue "q"`)
+		require.Error(t, <-g.consume(fromQueue("never there"), nil, nil))
+
+		deleted.Store(false)
+		g.publish("q", "1")
+		time.Sleep(time.Minute)
+		require.Equal(t, "1", g.handled.String())
+		require.NoError(t, g.Status().Err)
+	})
+}
+
+func TestClientLetsArtemisDeleteVolatileSubscription(t *testing.T) {
+	type row struct {
+		peer            amqpjms.Peer
+		durable, pauses bool
+	}
+	withRigs(t, map[string]row{
+		"volatile":       {peer: amqpjms.Artemis(), pauses: true},
+		"durable":        {peer: amqpjms.Artemis(), durable: true},
+		"another broker": {peer: amqpjms.BrokerJ()},
+	}, func(t *testing.T, g *rig, row row) {
+		g.options.Peer = row.peer
+		g.dial()
+		from := newsSubscriber()
+		from.Durable, from.Shared = row.durable, true
+		ctx, stop := context.WithCancel(t.Context())
+		ended := inBackground(func() error { return g.Consume(ctx, from, nil, g.echo) })
+		stop()
+		synctest.Wait()
+		g.consume(from, nil, nil)
+		time.Sleep(100 * time.Millisecond)
+		require.Equal(t, row.pauses, len(ended) == 0, "the first Consume still runs")
+		require.Equal(t, row.pauses, g.frames("attach", "") == 1, "the second has not attached")
+		require.NoError(t, <-ended)
+		require.Equal(t, 2, g.frames("attach", ""))
 	})
 }

@@ -3,7 +3,9 @@ package clienttest
 import (
 	"context"
 	"errors"
+	"net"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -79,5 +81,63 @@ func TestClientCachesLinksUpToBound(t *testing.T) {
 		}
 		require.Equal(t, 1, g.frames("attach", "busy"))
 		require.Equal(t, maxSenders, g.frames("begin", "")-g.frames("end", ""))
+	})
+}
+
+func TestClientWithOneSession(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Sessions = 1
+		g.dial()
+		start := time.Now()
+		require.ErrorContains(t, <-g.request(amqpjms.NewText("0")), "only one session")
+		require.NoError(t, errors.Join(g.sendText("q", "1"), g.sendText("other", "1")))
+		ended := g.consume(fromQueue("q"), nil, nil)
+		require.Equal(t, "1", g.handled.String())
+		err := g.sendText("q", "2")
+		requireFate(t, err, amqpjms.ErrNotSent)
+		require.ErrorIs(t, err, amqpjms.ErrUnsupported)
+		require.Zero(t, time.Since(start))
+		require.NoError(t, <-ended)
+		require.NoError(t, g.sendText("q", "3"))
+	})
+}
+
+// dialAndIgnoreBegins dials, which takes a session. After that the broker asks ignores about each begin.
+func (g *rig) dialAndIgnoreBegins(ignores func(connection int) bool) {
+	var dialed atomic.Bool
+	g.broker.IgnoresBegin = func(connection, _ int) bool { return dialed.Load() && ignores(connection) }
+	g.dial()
+	dialed.Store(true)
+}
+
+func TestClientReplacesConnectionThatIgnoresBegins(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Sessions = 3
+		g.dialAndIgnoreBegins(func(connection int) bool { return connection == 0 })
+		g.consume(fromQueue("q"), nil, nil)
+		err := g.sendText("q", "1")
+		requireFate(t, err, amqpjms.ErrNotSent)
+		require.ErrorContains(t, err, "did not answer the begin")
+		time.Sleep(time.Minute)
+		require.NoError(t, g.sendText("q", "2"))
+		require.Equal(t, "2", g.handled.String())
+		require.Contains(t, g.logs.String(), "no answer from the peer")
+	})
+}
+
+func TestClientReplacesConnectionThatIgnoresLeaving(t *testing.T) {
+	withRigs(t, map[string]amqpjms.Consumer{"detach": fromQueue("q"), "end": newsSubscriber()}, func(t *testing.T, g *rig, from amqpjms.Consumer) {
+		var last atomic.Pointer[mutedConn]
+		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
+			last.Store(&mutedConn{Conn: g.broker.Dial()})
+			return last.Load(), nil
+		}
+		g.dial()
+		ended := g.consume(from, nil, nil)
+		last.Load().muted.Store(true)
+		require.NoError(t, <-ended)
+		time.Sleep(2 * time.Minute)
+		last.Load().muted.Store(false)
+		require.EqualValues(t, 1, g.Status().Reconnects)
 	})
 }

@@ -223,3 +223,85 @@ func TestClientRequestRecoversFromUnansweredAttach(t *testing.T) {
 		require.NoError(t, <-g.request(amqpjms.NewText("2")))
 	})
 }
+
+// requestFrom returns a request whose reply-to is a temporary queue.
+func requestFrom(address string) *amqp.Message {
+	const temporaryQueue = int8(2)
+	return &amqp.Message{Annotations: amqp.Annotations{"x-opt-jms-reply-to": temporaryQueue},
+		Properties: &amqp.MessageProperties{MessageID: "ID:1", ReplyTo: &address}, Value: address}
+}
+
+func TestClientServesOthersBehindStuckRequester(t *testing.T) {
+	type row struct {
+		answer amqptest.Answer
+		limit  time.Duration // of each call of Reply
+	}
+	withRigs(t, map[string]row{
+		"no credit":         {amqptest.Answer{Blocked: true}, time.Hour},
+		"impatient handler": {amqptest.Answer{Blocked: true}, time.Second},
+		"unanswered attach": {amqptest.Answer{Silence: true}, time.Hour},
+		"failing attach":    {amqptest.Answer{Refuse: "amqp:internal-error"}, time.Hour},
+	}, func(t *testing.T, g *rig, row row) {
+		g.answer("stuck", row.answer)
+		g.dial()
+		for _, address := range append(slices.Repeat([]string{"stuck"}, 300), "alive") {
+			g.broker.Publish("q", must(requestFrom(address).MarshalBinary()))
+		}
+		o := &amqpjms.ConsumeOptions{Backoff: func(int) time.Duration { return 10 * time.Second }}
+		g.consume(fromQueue("q"), o, func(_ context.Context, v amqpjms.View) error { return g.echo(g.within(row.limit), v) })
+		time.Sleep(29 * time.Second)
+		require.Zero(t, strings.Count(g.logs.String(), "given up"))
+		time.Sleep(16 * time.Second)
+		require.Equal(t, "alive", g.handled.String())
+		require.Equal(t, 300, strings.Count(g.logs.String(), "given up"))
+	})
+}
+
+func TestClientRepliesAgainToRequesterThatRecovers(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.answer("stuck", amqptest.Answer{Blocked: true})
+		g.dial()
+		start, request := time.Now(), viewAsReceived(requestFrom("stuck"))
+		for range 3 {
+			err := g.echo(g.within(time.Hour), request)
+			require.ErrorIs(t, err, amqpjms.ErrPermanent)
+			require.NotErrorIs(t, err, context.Canceled)
+			require.Equal(t, 30*time.Second, time.Since(start))
+		}
+		requireFate(t, g.echo(t.Context(), request), amqpjms.ErrNotSent)
+		g.broker.Unblock("stuck")
+		time.Sleep(5 * time.Second)
+		require.NoError(t, g.echo(t.Context(), request))
+	})
+}
+
+func TestClientReplyWithoutOutcomeMayHaveArrived(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.NeverSettles = true
+		g.dial()
+		err := g.echo(g.within(time.Hour), viewAsReceived(requestFrom("stuck")))
+		require.ErrorIs(t, err, amqpjms.ErrPermanent)
+		requireFate(t, err, amqpjms.ErrOutcomeUnknown)
+	})
+}
+
+func TestClientReplyWaitsForOrdinaryQueue(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.answer("replies", amqptest.Answer{Blocked: true})
+		g.dial()
+		time.AfterFunc(time.Hour, func() { g.broker.Unblock("replies") })
+		require.NoError(t, g.echo(t.Context(), requestWithHeader(amqp.MessageHeader{})))
+	})
+}
+
+func TestClientReplyWaitsThroughOutage(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dialAndIgnoreBegins(func(connection int) bool { return connection == 0 })
+		result := inBackground(func() error { return g.echo(t.Context(), viewAsReceived(requestFrom("alive"))) })
+		g.crash()
+		time.Sleep(2 * time.Minute)
+		g.down.Store(false)
+		require.NoError(t, <-result)
+		require.Len(t, g.stored("alive"), 1)
+	})
+}

@@ -6,12 +6,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -183,12 +185,11 @@ func TestClientSharesSubscription(t *testing.T) {
 				for _, in := range mailboxes {
 					in.stop()
 				}
-				if !durable {
-					return
+				if durable {
+					one.sendTexts(t, topic, "kept")
+					other.mailbox(t, from).expect(t, "kept").stop()
+					require.NoError(t, other.Unsubscribe(patiently(t), from))
 				}
-				one.sendTexts(t, topic, "kept")
-				other.mailbox(t, from).expect(t, "kept").stop()
-				require.NoError(t, other.Unsubscribe(patiently(t), from))
 				one.sendTexts(t, topic, "unheard")
 				in := one.mailbox(t, from)
 				one.sendTexts(t, topic, "new")
@@ -196,4 +197,81 @@ func TestClientSharesSubscription(t *testing.T) {
 			}, installedBrokerJ(), installedArtemis())
 		})
 	}
+}
+
+// Artemis deletes the queue of a volatile subscription some time after its last consumer has left.
+func TestClientReopensVolatileSubscription(t *testing.T) {
+	on(t, func(t *testing.T, s *site) {
+		topic, from := s.durable(t)
+		from.Durable, from.Shared = false, true
+		c := s.service(t)
+		for i := range 40 {
+			in := c.mailbox(t, from)
+			c.sendTexts(t, topic, strconv.Itoa(i))
+			in.expect(t, strconv.Itoa(i)).stop()
+		}
+	}, slices.Repeat([]broker{installedArtemis()}, 4)...) // it takes a busy broker
+}
+
+func TestClientConsumesNamedTemporaryQueue(t *testing.T) {
+	t.Run("named by the user", func(t *testing.T) {
+		on(t, func(t *testing.T, s *site) {
+			c, q := s.service(t), node{destination: amqpjms.TemporaryQueue.Named(s.name)}
+			if s.broker.product == brokerJ().product || s.broker.product == rabbit {
+				require.Error(t, c.Consume(patiently(t), q.consumer(), nil, acceptAll))
+				return
+			}
+			in := c.mailbox(t, q.consumer())
+			c.sendTexts(t, q, "1")
+			in.expect(t, "1")
+		}, installed()...)
+	})
+	t.Run("sent to first", func(t *testing.T) {
+		s := installedArtemis().site(t)
+		c, q := s.service(t), node{destination: amqpjms.TemporaryQueue.Named(s.name)}
+		c.sendTexts(t, q, "1")
+		c.mailbox(t, q.consumer()).expect(t, "1")
+	})
+	t.Run("named by the broker", func(t *testing.T) {
+		s := installedArtemis().site(t)
+		owner, err := amqpjms.Consumer{Peer: s.broker.peer, Destination: amqpjms.Destination{Kind: amqpjms.TemporaryQueue}}.Open(patiently(t), s.conn, 1, -1)
+		require.NoError(t, err)
+		c, q := s.service(t), node{destination: owner.Destination}
+		c.sendTexts(t, q, "1")
+		c.mailbox(t, q.consumer()).expect(t, "1")
+	})
+}
+
+func TestClientStatusShowsDeletedQueue(t *testing.T) {
+	for _, queueType := range []string{"classic", "quorum"} {
+		t.Run(queueType, func(t *testing.T) {
+			s := installedRabbitMQ().site(t)
+			c, q := s.service(t), s.typed(t, "queue", queueType)
+			in := c.mailbox(t, q.consumer())
+			c.sendTexts(t, q, "before")
+			in.expect(t, "before")
+			require.NoError(t, c.Status().Err)
+
+			s.management.deleteQueue(t, q.destination.Name)
+			c.awaitLog(t, "not-found")
+			require.ErrorContains(t, c.Status().Err, "not-found")
+			require.True(t, c.Connected())
+
+			require.NoError(t, s.management.declareQueue(patiently(t), q.destination.Name, queueType))
+			in.attached(t, 2)
+			require.NoError(t, c.Status().Err)
+			c.sendTexts(t, q, "after")
+			in.expect(t, "after")
+		})
+	}
+}
+
+func (m *management) deleteQueue(t *testing.T, name string) {
+	t.Helper()
+	verb, to, replyTo := "DELETE", "/queues/"+name, "$me"
+	request := &amqp.Message{Properties: &amqp.MessageProperties{MessageID: name, To: &to, Subject: &verb, ReplyTo: &replyTo}, Value: amqp.Null{}}
+	require.NoError(t, m.requests.Send(patiently(t), request, nil))
+	answer, err := m.answers.Receive(patiently(t), nil)
+	require.NoError(t, err)
+	require.Equal(t, "200", *answer.Properties.Subject)
 }

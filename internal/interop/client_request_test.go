@@ -130,18 +130,22 @@ func TestClientRepliesToRequesterThatLeft(t *testing.T) {
 
 // Broker-J ends the session of a persistent reply to a deleted queue, and the next link reuses its channel.
 func TestClientOutlivesEndedSessions(t *testing.T) {
-	s := installedBrokerJ().site(t)
-	c, q := s.service(t), s.node(t, "queue")
-	in := c.respond(t, q)
-	for range 20 {
-		requester := s.service(t)
-		requester.request(t, q, amqpjms.Destination{}, 1)
-		request := in.next(t)
-		requester.close(t)
-		for range 3 {
-			require.NoError(t, c.Reply(patiently(t), request, amqpjms.NewText("late")))
-		}
-		// Broker-J may still close the connection, rarely, while it has not forgotten the old session.
-		require.False(t, c.log.contains("framing-error"))
+	for i := range 6 { // it takes a busy broker
+		t.Run(strconv.Itoa(i), func(t *testing.T) {
+			t.Parallel()
+			s := installedBrokerJ().site(t)
+			c, q := s.service(t), s.node(t, "queue")
+			in := c.respond(t, q)
+			for range 20 {
+				requester := s.service(t)
+				requester.request(t, q, amqpjms.Destination{}, 1)
+				request := in.next(t)
+				requester.close(t)
+				for range 3 {
+					require.NoError(t, c.Reply(patiently(t), request, amqpjms.NewText("late")))
+				}
+				require.False(t, c.log.contains("connection lost"))
+			}
+		})
 	}
 }
