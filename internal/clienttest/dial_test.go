@@ -92,31 +92,42 @@ func TestOpenReportsWhyConnectionWasRefused(t *testing.T) {
 	})
 }
 
+// serveTLS puts TLS in front of the broker, and returns a configuration that trusts it.
+func (g *rig) serveTLS() *tls.Config {
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	template := &x509.Certificate{IPAddresses: []net.IP{{127, 0, 0, 1}}, NotAfter: time.Now().Add(time.Hour)}
+	der := must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))
+	g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
+		if g.down.Load() {
+			return nil, errors.New("broker is down")
+		}
+		here, there := net.Pipe()
+		front := tls.Server(there, &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}})
+		back := g.broker.Dial()
+		relay := func(to, from net.Conn) {
+			_, _ = io.Copy(to, from)
+			there.Close()
+			back.Close()
+		}
+		go func() {
+			_ = front.Handshake() // if it fails, so do the relays
+			go relay(front, back)
+			relay(back, front)
+		}()
+		return here, nil
+	}
+	roots := x509.NewCertPool()
+	roots.AddCert(must(x509.ParseCertificate(der)))
+	return &tls.Config{RootCAs: roots}
+}
+
 func TestClientVerifiesTLS(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
-		key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
-		template := &x509.Certificate{IPAddresses: []net.IP{{127, 0, 0, 1}}, NotAfter: time.Now().Add(time.Hour)}
-		der := must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))
-		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
-			here, there := net.Pipe()
-			front := tls.Server(there, &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}})
-			back := g.broker.Dial()
-			relay := func(to, from net.Conn) {
-				_, _ = io.Copy(to, from)
-				there.Close()
-				back.Close()
-			}
-			go func() {
-				_ = front.Handshake() // if it fails, so do the relays
-				go relay(front, back)
-				relay(back, front)
-			}()
-			return here, nil
-		}
+		trusting := g.serveTLS()
 		const url = "amqps://user:" + rigPassword + "@127.0.0.1"
 		require.ErrorAs(t, g.dialURL(url), new(*tls.CertificateVerificationError))
-		g.options.Conn.TLSConfig = &tls.Config{RootCAs: x509.NewCertPool()}
-		g.options.Conn.TLSConfig.RootCAs.AddCert(must(x509.ParseCertificate(der)))
+		require.NotContains(t, g.dialURL(url).Error(), "check the port")
+		g.options.Conn.TLSConfig = trusting
 		require.ErrorAs(t, g.dialURL("amqps://localhost"), new(x509.HostnameError))
 		require.NoError(t, g.dialURL(url))
 		require.NoError(t, g.sendText("q", "1"))

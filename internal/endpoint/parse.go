@@ -23,7 +23,7 @@ var (
 	errScheme = errors.New("unsupported scheme: want amqp:// or amqps://, with the broker's AMQP port (tcp:// and ssl:// are for other protocols)")
 	errAt     = errors.New("has @ in its path or query, or #: percent-encode the user, the password and the values of options")
 
-	nextURL    = regexp.MustCompile(`,\s*([A-Za-z+]+:)?//`) // any other comma is in a password, or between hosts
+	nextURL    = regexp.MustCompile(`,\s*[A-Za-z+]+://`) // any other comma is in a password, or between hosts
 	firstKey   = regexp.MustCompile(`^[A-Za-z]+\s*=`)
 	optionName = regexp.MustCompile(`^[A-Za-z][\w.-]{0,79}$`)
 	qpidName   = regexp.MustCompile(`^(jms|amqp|transport|failover|provider)\.`)

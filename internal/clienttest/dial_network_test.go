@@ -1,0 +1,251 @@
+package clienttest
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/amqpjms/amqpjms/internal/wire"
+	"github.com/stretchr/testify/require"
+)
+
+const secondAddress = "127.0.0.1:2"
+
+// secondBroker adds a broker at secondAddress.
+func (g *rig) secondBroker() *amqptest.Broker {
+	first, second := g.options.DialContext, &amqptest.Broker{Password: rigPassword}
+	g.options.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		if address == secondAddress {
+			return second.Dial(), nil
+		}
+		return first(ctx, network, address)
+	}
+	return second
+}
+
+func greetAll(with amqptest.Greeting) func(amqptest.Login) amqptest.Greeting {
+	return func(amqptest.Login) amqptest.Greeting { return with }
+}
+
+// namingBackup is the greeting of Artemis with a backup at secondAddress, without TLS.
+func namingBackup() amqptest.Greeting {
+	backup := amqptest.Fields(map[string][]byte{
+		"network-host": wire.AppendString(nil, "127.0.0.1"), "port": wire.AppendInt(nil, 2), "scheme": wire.AppendString(nil, "amqp"),
+	})
+	return amqptest.Greeting{Properties: map[string][]byte{"failover-server-list": wire.End(append(wire.Begin(nil), backup...), 0, wire.List, 1)}}
+}
+
+func TestClientTakesLists(t *testing.T) {
+	withRigs(t, map[string]string{
+		"hosts":    rigURL + "," + secondAddress + "/shop?jms.clientID=till",
+		"URLs":     rigURL + "/shop?jms.clientID=till, amqp://" + secondAddress,
+		"failover": "failover:(amqp://127.0.0.1,amqp://127.0.0.1:2)?jms.clientID=till&amqp.vhost=shop&jms.username=user&jms.password=hunter2",
+	}, func(t *testing.T, g *rig, url string) {
+		second := g.secondBroker()
+		g.options.ClientID = ""
+		require.NoError(t, g.dialURL(url))
+		require.NotZero(t, g.frames("open", "till"))
+		g.crash()
+		require.NoError(t, g.sendText("q", "1"))
+		require.Equal(t, []amqptest.Login{{User: "user", Password: rigPassword, Hostname: "shop"}}, second.Logins())
+	})
+}
+
+func TestClientTakesConnectionString(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Product, g.broker.Password = "", "ab+c/d="
+		g.options.Conn.TLSConfig = g.serveTLS()
+		require.NoError(t, g.dialURL("Endpoint=sb://127.0.0.1/;SharedAccessKeyName=app;SharedAccessKey=ab+c/d="))
+		require.Equal(t, amqpjms.ServiceBus(), g.Peer())
+		require.Equal(t, "127.0.0.1:5671", g.Status().Address)
+	})
+}
+
+func TestClientNamesVirtualHost(t *testing.T) {
+	type row struct {
+		product, suffix string
+		want            string // the host names of Dial and of one reconnect
+		warns           bool
+	}
+	withRigs(t, map[string]row{
+		"RabbitMQ":      {"RabbitMQ", "/shop", "vhost:shop vhost:shop", false},
+		"prefix given":  {"RabbitMQ", "/vhost:shop", "vhost:shop vhost:shop", false},
+		"no prefix":     {"RabbitMQ", "?amqp.vhost=shop", "shop shop", true},
+		"no path":       {"RabbitMQ", "/", "127.0.0.1 127.0.0.1", false},
+		"other product": {"qpid", "/shop", "vhost:shop shop shop", false},
+	}, func(t *testing.T, g *rig, row row) {
+		g.broker.Product, g.broker.UniqueIDs = row.product, true
+		g.broker.Greet = greetAll(amqptest.Greeting{Properties: map[string][]byte{"version": wire.AppendString(nil, "4.2.0")}})
+		require.NoError(t, g.dialURL(rigURL+row.suffix))
+		g.broker.Cut()
+		time.Sleep(time.Second)
+		var names []string
+		for _, login := range g.broker.Logins() {
+			names = append(names, login.Hostname)
+		}
+		require.Equal(t, row.want, strings.Join(names, " "))
+		require.Equal(t, row.warns, strings.Contains(g.logs.String(), "default virtual host"))
+	})
+}
+
+func TestClientEndsOnlyIfEveryURLRefuses(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.secondBroker().Password = "other"
+		g.options.Failover = []string{"amqp://" + secondAddress}
+		require.ErrorIs(t, g.dialURL("amqp://user:wrong@127.0.0.1"), amqpjms.ErrUnauthorized)
+		g.dial()
+		g.crash()
+		time.Sleep(time.Second)
+		require.ErrorContains(t, g.Status().Err, "refused the credentials")
+		require.NotErrorIs(t, g.Status().Err, amqpjms.ErrUnauthorized)
+		g.down.Store(false)
+		require.NoError(t, g.sendText("q", "1"))
+
+		g.broker.Password = "changed"
+		g.broker.Cut()
+		require.ErrorIs(t, <-g.consume(fromQueue("q"), nil, nil), amqpjms.ErrUnauthorized)
+		require.ErrorIs(t, g.Status().Err, amqpjms.ErrUnauthorized)
+	})
+}
+
+func TestClientAsksForCredentials(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		var password atomic.Value
+		sealed := errors.New("the vault is sealed")
+		g.options.Credentials = func(context.Context) (string, string, error) {
+			if p := password.Load().(string); p != "" {
+				return "user", p, nil
+			}
+			return "", "", sealed
+		}
+		password.Store("wrong")
+		require.ErrorIs(t, g.dialURL(rigURL), amqpjms.ErrUnauthorized)
+		password.Store(rigPassword)
+		require.NoError(t, g.dialURL("amqp://127.0.0.1"))
+		g.broker.Password = "changed"
+		g.broker.Cut()
+		time.Sleep(time.Minute)
+		require.ErrorIs(t, g.Status().Err, amqpjms.ErrUnauthorized)
+		password.Store("")
+		time.Sleep(time.Minute)
+		require.ErrorIs(t, g.Status().Err, sealed)
+		password.Store("changed")
+		time.Sleep(time.Minute)
+		require.Equal(t, amqpjms.Status{Address: "127.0.0.1:5672", Reconnects: 1}, g.Status())
+	})
+}
+
+func TestClientFollowsRedirectOnlyIfAllowed(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		second := g.secondBroker()
+		g.broker.Greet = greetAll(amqptest.Redirect("127.0.0.1", 2))
+		require.ErrorContains(t, g.dialURL(rigURL), "ClientOptions.Follow")
+		g.options.Follow = func(address string) bool { return address != secondAddress }
+		require.ErrorContains(t, g.dialURL(rigURL), "ClientOptions.Follow")
+		require.Empty(t, second.Logins())
+
+		g.options.Follow = func(address string) bool { return address == secondAddress }
+		g.dial()
+		second.Cut()
+		time.Sleep(time.Second)
+		require.Equal(t, amqpjms.Status{Address: secondAddress, Reconnects: 1}, g.Status())
+		require.Len(t, g.broker.Logins(), 4, "a reconnect asks the router again")
+	})
+}
+
+func TestClientLimitsRedirects(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Greet = greetAll(amqptest.Redirect("127.0.0.1", 5672)) // in the URL, so it needs no Follow
+		require.ErrorContains(t, g.dialURL(rigURL), "more than 5 redirects")
+		require.Len(t, g.broker.Logins(), 6)
+	})
+}
+
+func TestClientFollowsRedirectOfConnectionInUse(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		here, there := net.Pipe()
+		back := g.broker.Dial()
+		var relays sync.WaitGroup
+		relays.Go(func() { _, _ = io.Copy(back, there); back.Close() })
+		relays.Go(func() { _, _ = io.Copy(there, back); there.Close() })
+		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) { return here, nil }
+		g.options.Follow = func(string) bool { return true }
+		g.secondBroker()
+		g.dial()
+		reason := amqptest.Redirect("127.0.0.1", 2).Close
+		closing := append([]byte{0, 0, 0, byte(14 + len(reason)), 2, 0, 0, 0, 0, 0x53, 0x18, 0xc0, byte(1 + len(reason)), 1}, reason...)
+		must(there.Write(closing))
+		relays.Wait()
+		time.Sleep(time.Second)
+		require.Equal(t, amqpjms.Status{Address: secondAddress, Reconnects: 1}, g.Status())
+	})
+}
+
+func TestClientGoesToBackupOnlyIfAllowed(t *testing.T) {
+	withRigs(t, map[string]bool{"allowed": true, "not allowed": false}, func(t *testing.T, g *rig, allowed bool) {
+		backup := g.secondBroker()
+		g.broker.Greet = greetAll(namingBackup())
+		if allowed {
+			g.options.Follow = func(address string) bool { return address == secondAddress }
+		}
+		g.dial()
+		require.Equal(t, !allowed, strings.Contains(g.logs.String(), "ClientOptions.Follow"))
+		g.crash()
+		for range 2 { // the backup sends no list, and is not forgotten
+			backup.Cut()
+			time.Sleep(time.Minute)
+			require.Equal(t, allowed, g.Connected())
+			require.Equal(t, allowed, len(backup.Logins()) > 0)
+		}
+	})
+}
+
+func TestClientKeepsPasswordWithinTLS(t *testing.T) {
+	type row struct {
+		greeting amqptest.Greeting
+		failover []string
+	}
+	plain := []string{"amqp://" + secondAddress}
+	withRigs(t, map[string]row{
+		"backup":   {namingBackup(), nil},
+		"redirect": {amqptest.Redirect("127.0.0.1", 2), plain},
+	}, func(t *testing.T, g *rig, row row) {
+		g.options.Conn.TLSConfig = g.serveTLS()
+		second := g.secondBroker()
+		g.broker.Greet, g.options.Failover = greetAll(row.greeting), row.failover
+		g.options.Follow = func(string) bool { return true }
+		g.options.Credentials = func(context.Context) (string, string, error) { return "user", rigPassword, nil }
+		if g.dialURL("amqps://user:hunter2@127.0.0.1") == nil {
+			g.crash()
+			time.Sleep(time.Minute)
+		}
+		require.Contains(t, g.logs.String(), "does not use TLS")
+		require.ElementsMatch(t, make([]amqptest.Login, len(row.failover)), second.Logins(), "only a URL leads there, without a user")
+	})
+}
+
+func TestClientExplainsTLSOnPlainPort(t *testing.T) {
+	withRigs(t, map[string]func(net.Conn){
+		"answers":  func(c net.Conn) { _, _ = io.WriteString(c, "AMQP\x03\x01\x00\x00") },
+		"hangs up": func(c net.Conn) { c.Close() },
+		"waits":    func(net.Conn) {},
+	}, func(t *testing.T, g *rig, port func(net.Conn)) {
+		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
+			here, there := net.Pipe()
+			go func() { _, _ = io.Copy(io.Discard, there) }()
+			go port(there)
+			return here, nil
+		}
+		_, err := amqpjms.Dial(g.within(time.Second), "amqps://127.0.0.1", &g.options)
+		require.ErrorContains(t, err, "amqp instead of amqps")
+		require.NotContains(t, err.Error(), "\n")
+	})
+}
