@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"fmt"
 	"net/url"
 	"os"
 	"strings"
 	"time"
 
 	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/endpoint"
 )
 
 const passwordVariable = "JMSWIRE_PASSWORD"
@@ -26,18 +28,14 @@ type target struct {
 func targetFlags(flags *flag.FlagSet) *target {
 	t := new(target)
 	flags.DurationVar(&t.timeout, "timeout", 30*time.Second, "how long to wait for the broker to answer")
-	flags.StringVar(&t.options.Conn.HostName, "vhost", "", "`name` of the virtual host; vhost:NAME for RabbitMQ (default: the URL's host)")
+	flags.StringVar(&t.options.Conn.HostName, "vhost", "", "`name` of the virtual host; vhost:NAME for RabbitMQ (default: the URL's path, or its host)")
 	return t
 }
 
 // set reads the arguments URL and DESTINATION. Errors repeat neither, since they may be swapped.
 func (t *target) set(address, destination string) error {
-	u, err := url.Parse(address)
-	if err != nil || u.Scheme != "amqp" && u.Scheme != "amqps" || u.Hostname() == "" || len(u.Path) > 1 || u.RawQuery+u.Fragment != "" {
-		return errors.New("invalid URL: want amqp://[USER[:PASSWORD]@]HOST[:PORT] or amqps://, with user and password percent-encoded")
-	}
-	if _, has := u.User.Password(); u.User != nil && !has {
-		u.User = url.UserPassword(u.User.Username(), os.Getenv(passwordVariable))
+	if err := t.setURL(address); err != nil {
+		return err
 	}
 	if !strings.Contains(destination, "://") {
 		if d, err := parseDestination(destination); err == nil && d.Name != "" && d.Name[0] != ':' {
@@ -51,7 +49,29 @@ func (t *target) set(address, destination string) error {
 	if t.timeout <= 0 {
 		return errors.New("-timeout must be positive")
 	}
-	t.url = u.String()
+	return nil
+}
+
+// setURL takes any URL that Dial does, and gives each user without a password that of the environment.
+func (t *target) setURL(text string) error {
+	endpoints, err := endpoint.Parse(text)
+	if err != nil {
+		return fmt.Errorf("invalid URL: %w", err)
+	}
+	var urls []string
+	for _, e := range endpoints {
+		if e.VirtualHost+e.HostName != "" && t.options.Conn.HostName != "" {
+			return errors.New("both the URL and -vhost name a virtual host")
+		}
+		if _, has := e.User().Password(); e.User() != nil && !has {
+			e.SetUser(url.UserPassword(e.User().Username(), os.Getenv(passwordVariable)))
+		}
+		if e.ServiceBus {
+			t.options.Peer = amqpjms.ServiceBus()
+		}
+		urls = append(urls, e.URL())
+	}
+	t.url = strings.Join(urls, ",")
 	return nil
 }
 

@@ -38,6 +38,8 @@ func TestSend(t *testing.T) {
 	for args, want := range map[string]string{
 		"% q":                        "empty input",
 		"% q -delay=5s":              "flags, then",
+		"-vhost a %/b q x":           "both the URL and -vhost",
+		"%?a=b q x":                  "unsupported option a",
 		"% topic:q x":                "ambiguous destination",
 		"-property n:byte=128 % q x": "byte: value out of range",
 		"-property n:date=1 % q x":   "want the type",
@@ -50,6 +52,21 @@ func TestSend(t *testing.T) {
 	require.Len(t, b.Messages("q"), 1)
 	require.Regexp(t, `(?s)x-opt-delivery-time.*NON_PERSISTENT.*JMSXGroupID +string "g".* n +short 7.* s +string "a=b".*body +string "a\\r\\n"`,
 		succeeds(t, string(b.Messages("q")[0]), "inspect"))
+}
+
+func TestSendTakesTheURLsOfDial(t *testing.T) {
+	b := &amqptest.Broker{Product: artemis}
+	address := strings.TrimPrefix(serve(t, b), "amqp://user@")
+	for url, hostName := range map[string]string{
+		" AMQP://user@%,%/shop": "shop",
+		"failover:(amqp://%,amqp://%)?jms.username=user&amqp.vhost=till":       "till",
+		"Endpoint=sb://%;SharedAccessKeyName=user;UseDevelopmentEmulator=true": "127.0.0.1",
+	} {
+		succeeds(t, "", "send", strings.ReplaceAll(url, "%", address), "q", "x")
+		last := len(b.Logins()) - 1
+		require.Equal(t, amqptest.Login{Connection: last, User: "user", Password: b.Password, Hostname: hostName}, b.Logins()[last], url)
+	}
+	require.Len(t, b.Messages("q"), 3)
 }
 
 func TestBrowseEnds(t *testing.T) {

@@ -103,7 +103,7 @@ func usageText() string {
 		text += fmt.Sprintf("  jmswire %-36s %s\n", c.name+" "+c.args, c.does)
 	}
 	return text + "Flags go before the files. jmswire inspect -h lists all of its flags: -peer, -destination and others.\n" +
-		"A URL is amqp://[USER@]HOST[:PORT], with the password in " + passwordVariable + ". jmswire -version prints the version.\n"
+		"A URL is amqp://[USER@]HOST[:PORT][/VHOST], with the password in " + passwordVariable + ". jmswire -version prints the version.\n"
 }
 
 // errorf prints a line on standard error.

@@ -28,7 +28,7 @@ func TestUsage(t *testing.T) {
 		"  jmswire send [FLAGS] URL DESTINATION [TEXT]  send a text message\n" +
 		"  jmswire demo                                 show what the library does, on messages of real peers\n" +
 		"Flags go before the files. jmswire inspect -h lists all of its flags: -peer, -destination and others.\n" +
-		"A URL is amqp://[USER@]HOST[:PORT], with the password in JMSWIRE_PASSWORD. jmswire -version prints the version.\n"
+		"A URL is amqp://[USER@]HOST[:PORT][/VHOST], with the password in JMSWIRE_PASSWORD. jmswire -version prints the version.\n"
 	for _, c := range []struct {
 		name, args string
 		code       int

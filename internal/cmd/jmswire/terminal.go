@@ -54,10 +54,17 @@ func quoteIfControl(text string) string {
 // A redactor hides the passwords of URLs, as errors repeat an argument that is in the wrong place.
 type redactor struct{ io.Writer }
 
-var urlPassword = regexp.MustCompile(`(://[^\s:/\[]*:).*@`)
+// An option has no certain end, so it hides the rest of its line, and any password before a host too.
+var (
+	optionPassword = regexp.MustCompile(`(?i)(//[^\s:/\[]*:).*` + secretOption + `.*|(` + secretOption + `).*`)
+	urlPassword    = regexp.MustCompile(`(//[^\s:/\[]*:).*@`)
+)
+
+const secretOption = `(?:password|SharedAccessKey|SharedAccessSignature)\s*=`
 
 func (r redactor) Write(b []byte) (int, error) {
-	if _, err := r.Writer.Write(urlPassword.ReplaceAll(b, []byte("${1}xxxxx@"))); err != nil {
+	hidden := urlPassword.ReplaceAll(optionPassword.ReplaceAll(b, []byte("${1}${2}xxxxx")), []byte("${1}xxxxx@"))
+	if _, err := r.Writer.Write(hidden); err != nil {
 		return 0, err
 	}
 	return len(b), nil

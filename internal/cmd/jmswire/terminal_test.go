@@ -20,8 +20,14 @@ func TestControlCharactersAreEscaped(t *testing.T) {
 
 func TestPasswordIsNotPrinted(t *testing.T) {
 	for _, args := range []string{"%", "inspect %", "browse q %", "browse % %", "browse -idle % q", "send %/path q", "send -mode % q"} {
-		code, out, errs := jmswire("", strings.Fields(strings.ReplaceAll(args, "%", "amqp://u:secret@127.0.0.1:0"))...)
-		require.NotZero(t, code, args)
-		require.NotContains(t, out+errs, "secret", args)
+		for _, url := range []string{
+			"amqp://u:secret@127.0.0.1:0", "//u:secret@127.0.0.1:0", "amqp://u:secretpassword=@127.0.0.1:0",
+			"failover:(amqp://127.0.0.1:0)?jms.username=u&jms.password=a@secret",
+			"Endpoint=sb://127.0.0.1:0/;SharedAccessKeyName=u;SharedAccessKey=secret",
+		} {
+			code, out, errs := jmswire("", strings.Fields(strings.ReplaceAll(args, "%", url))...)
+			require.NotZero(t, code, args)
+			require.NotContains(t, out+errs, "secret", args)
+		}
 	}
 }
