@@ -11,15 +11,17 @@ import (
 )
 
 // Send sends m, and returns nil only when the broker has it, or has dropped it for a topic without
-// subscribers. It waits for a connection until ctx ends, and never repeats a transfer. m does not
-// change, and a property of type int is sent as a long.
+// subscribers. Until ctx ends it waits for a connection, and for a broker that blocks its senders. It
+// never repeats a transfer. m does not change, and a property of type int is sent as a long.
 //
 // An error matches either [ErrNotSent] or [ErrOutcomeUnknown]. With the latter the message may have
-// arrived, or arrive much later, and Send returns its Stamp too. A delay that the broker would ignore
-// is an error that matches [ErrUnsupported].
+// arrived, or arrive much later, and Send returns its Stamp too. A refusal ([ErrNotAccepted]) can be
+// either: on RabbitMQ, one full queue of a topic refuses a message that the others take. A delay that
+// the broker would ignore is an error that matches [ErrUnsupported].
 func (c *Client) Send(ctx context.Context, p Producer, m *Message) (Stamp, error) {
-	s, err := c.sendMessage(ctx, p, m)
-	if err = c.published(p.Destination, err); errors.Is(err, ErrNotSent) {
+	var s Stamp
+	err := c.publish(ctx, p.Destination, messageEncoder(p, m, time.Now(), &s))
+	if errors.Is(err, ErrNotSent) {
 		return Stamp{}, err
 	}
 	return s, err
@@ -27,19 +29,25 @@ func (c *Client) Send(ctx context.Context, p Producer, m *Message) (Stamp, error
 
 // sendMessage is like Send, but a message that no queue takes is an error for a topic too.
 func (c *Client) sendMessage(ctx context.Context, p Producer, m *Message) (s Stamp, err error) {
-	now := time.Now()
-	err = c.send(ctx, p.Destination, func(k *connection, dst []byte) (_ []byte, err error) {
-		dst, s, err = k.encode(dst, p, m, now)
-		return dst, err
-	})
+	err = c.send(ctx, p.Destination, messageEncoder(p, m, time.Now(), &s))
 	return s, err
 }
 
-// published returns the result of a send as in JMS, where a topic needs no subscribers.
-func (c *Client) published(to Destination, err error) error {
-	if to.Kind.IsTopic() && c.isUnroutable(err) {
-		return nil
+// messageEncoder returns an encoder for m that sets its Stamp in s.
+func messageEncoder(p Producer, m *Message, now time.Time, s *Stamp) encoder {
+	return func(k *connection, dst []byte) (_ []byte, err error) {
+		dst, *s, err = k.encode(dst, p, m, now)
+		return dst, err
 	}
+}
+
+// publish is like send, but as in JMS a topic needs no subscribers.
+func (c *Client) publish(ctx context.Context, to Destination, encode encoder) error {
+	err := c.deliver(ctx, to, encode)
+	if to.Kind.IsTopic() && c.isUnroutable(err) {
+		err = nil
+	}
+	c.sends.add(1, err)
 	return err
 }
 
@@ -52,16 +60,23 @@ func (c *Client) isUnroutable(err error) bool {
 // id, expiration, properties and body, but not what would make the broker drop, misroute or refuse
 // it, such as Artemis's id for duplicate detection. Errors are those of [Client.Send].
 func (c *Client) Forward(ctx context.Context, to Destination, v View) error {
-	return c.published(to, c.send(ctx, to, func(k *connection, dst []byte) ([]byte, error) {
+	return c.publish(ctx, to, func(k *connection, dst []byte) ([]byte, error) {
 		return v.appendForward(dst, k.peer, to, time.Now())
-	}))
+	})
 }
 
 // An encoder appends a message for a connection to dst.
 type encoder func(k *connection, dst []byte) ([]byte, error)
 
-// send sends a message. It tries another link or connection only while nothing of it has left.
+// send sends a message, and counts the result for Status.
 func (c *Client) send(ctx context.Context, to Destination, encode encoder) error {
+	err := c.deliver(ctx, to, encode)
+	c.sends.add(1, err)
+	return err
+}
+
+// deliver sends a message. It tries another link or connection only while nothing of it has left.
+func (c *Client) deliver(ctx context.Context, to Destination, encode encoder) error {
 	if to.IsZero() || to.isDynamic() {
 		return ErrNotSent.mark(invalid("destination", to.String(), `want one with a name, such as Queue.Named("orders")`))
 	}

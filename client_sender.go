@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/transport"
@@ -21,10 +22,12 @@ type sender struct {
 	users int
 	used  uint64 // when, by connection.uses
 
-	ready chan struct{} // closed when the fields below are set
-	amqp  *amqp.Sender
-	link  *transport.Link
-	err   error
+	ready      chan struct{} // closed when the fields below are set
+	amqp       *amqp.Sender
+	link       *transport.Link
+	maxMessage uint64 // in bytes; 0 for no limit
+	fansOut    bool   // some queues may have taken a message that is rejected
+	err        error
 }
 
 // transfer sends an encoded message once, and waits for its outcome. After an error that matches
@@ -40,13 +43,33 @@ func (k *connection) transfer(ctx context.Context, to Destination, encoded []byt
 	if s.err != nil {
 		return s.err
 	}
-	if err := s.gate.enter(ctx); err != nil {
+	receipt, err := k.startTransfer(ctx, s, encoded)
+	if err != nil {
 		return err
 	}
-	receipt, err := s.gate.pass(ctx, func() (amqp.SendReceipt, error) {
+	return k.awaitTransfer(ctx, s, &receipt)
+}
+
+// startTransfer waits until the peer has room, and sends a message on a sender that is held and
+// attached. Messages leave in the order of these calls, and any number may await their outcomes.
+func (k *connection) startTransfer(ctx context.Context, s *sender, encoded []byte) (amqp.SendReceipt, error) {
+	if s.maxMessage > 0 && uint64(len(encoded)) > s.maxMessage {
+		return amqp.SendReceipt{}, &amqp.Error{Condition: amqp.ErrCondMessageSizeExceeded, Description: fmt.Sprintf("message of %d bytes, the link takes at most %d", len(encoded), s.maxMessage)}
+	}
+	if err := s.gate.enter(ctx); err != nil {
+		return amqp.SendReceipt{}, err
+	}
+	if err := s.link.AwaitRoom(ctx); err != nil {
+		s.gate.leave()
+		return amqp.SendReceipt{}, fmt.Errorf("the broker takes no more messages for now (flow control): %w", err)
+	}
+	return s.gate.pass(ctx, func() (amqp.SendReceipt, error) {
 		before := s.link.Deliveries()
 		receipt, err := s.amqp.SendWithReceipt(context.Background(), amqp.NewMessage(encoded), nil)
-		if !endsLink(err) { // sent, or too large for the link
+		if err == nil && s.link.Deliveries() == before { // the link has ended, and go-amqp is about to learn why
+			_, err = receipt.Wait(context.Background())
+		}
+		if !endsLink(err) {
 			return receipt, err
 		}
 		k.dropSender(s)
@@ -55,19 +78,44 @@ func (k *connection) transfer(ctx context.Context, to Destination, encoded []byt
 		}
 		return receipt, outcomeUnknown(err)
 	})
+}
+
+// awaitTransfer returns nil once the peer has accepted a message of startTransfer.
+func (k *connection) awaitTransfer(ctx context.Context, s *sender, receipt *amqp.SendReceipt) error {
+	state, err := receipt.Wait(ctx)
 	if err != nil {
-		return err
-	}
-	err = awaitOutcome(ctx, &receipt)
-	if _, rejected := err.(*amqp.Error); rejected {
-		return fmt.Errorf("%w: %w", ErrNotAccepted, err)
-	}
-	if endsLink(err) {
-		k.dropSender(s)
+		if endsLink(err) {
+			k.dropSender(s)
+		}
 		return outcomeUnknown(err)
 	}
-	return err
+	_, modified := state.(*amqp.StateModified) // a router's answer when it has lost the receiver
+	_, rejected := state.(*amqp.StateRejected)
+	inDoubt := modified || rejected && s.fansOut
+	switch err := outcomeError(state).(type) {
+	case *amqp.Error:
+		if inDoubt {
+			return fmt.Errorf("%w: %w: %w", ErrOutcomeUnknown, doubtfulRefusal{}, err)
+		}
+		return fmt.Errorf("%w: %w", ErrNotAccepted, err)
+	case *ValueError:
+		if inDoubt {
+			err.Err = doubtfulRefusal{}
+			return outcomeUnknown(err)
+		}
+		return err
+	default:
+		return err
+	}
 }
+
+// A doubtfulRefusal matches ErrNotAccepted, but unlike that not ErrNotSent.
+type doubtfulRefusal struct{}
+
+func (doubtfulRefusal) Error() string {
+	return "not accepted by the peer, but it may have reached a queue or consumer"
+}
+func (doubtfulRefusal) Is(target error) bool { return target == ErrNotAccepted }
 
 // endsLink reports whether err is go-amqp's for the end of a link, session or connection.
 func endsLink(err error) bool {
@@ -91,11 +139,27 @@ func (k *connection) holdSender(to Destination) *sender {
 	return s
 }
 
+// releaseSender ends a hold. A worn sender gets no new users, and closes after its last one.
 func (k *connection) releaseSender(s *sender) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	s.users--
+	if k.senders[s.to] == s && s.isWorn() {
+		delete(k.senders, s.to)
+	}
+	if s.users == 0 && k.senders[s.to] != s {
+		s.close()
+	}
 	k.trim()
+}
+
+func (s *sender) isWorn() bool {
+	select {
+	case <-s.ready:
+		return s.err == nil && s.link.Worn()
+	default:
+		return false
+	}
 }
 
 // dropSender forgets a sender whose link has failed.
@@ -146,6 +210,8 @@ func (k *connection) attachSender(ctx context.Context, session *amqp.Session, s 
 	if err != nil {
 		return err
 	}
+	// An exchange of RabbitMQ rejects a message if any of its queues does.
+	s.fansOut = k.peer.isRabbitMQ() && !strings.HasPrefix(l.Address, "/queues/")
 	options, err := l.SenderOptions()
 	if err := cmp.Or(err, k.fits(&l)); err != nil {
 		return err
@@ -155,6 +221,7 @@ func (k *connection) attachSender(ctx context.Context, session *amqp.Session, s 
 	return k.attach(ctx, func(ctx context.Context) error {
 		if s.amqp, err = session.NewSender(ctx, l.Address, options); err == nil {
 			s.link = k.transport.Link(s.amqp.LinkName())
+			s.maxMessage = s.link.MaxMessage()
 		}
 		return err
 	})

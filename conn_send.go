@@ -65,7 +65,7 @@ type sendGate chan struct{}
 
 func newSendGate() sendGate { return make(sendGate, 1) }
 
-// enter waits for the caller's turn. Unless it fails, the caller must call pass.
+// enter waits for the caller's turn. Unless it fails, the caller must call pass or leave.
 func (g sendGate) enter(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -78,10 +78,13 @@ func (g sendGate) enter(ctx context.Context) error {
 	}
 }
 
+// leave ends the turn.
+func (g sendGate) leave() { <-g }
+
 // pass calls transfer and then ends the turn. If ctx ends first, the transfer goes on alone.
 func (g sendGate) pass(ctx context.Context, transfer func() (amqp.SendReceipt, error)) (amqp.SendReceipt, error) {
 	if ctx.Done() == nil {
-		defer func() { <-g }()
+		defer g.leave()
 		return transfer()
 	}
 	var receipt amqp.SendReceipt
@@ -93,7 +96,7 @@ func (g sendGate) pass(ctx context.Context, transfer func() (amqp.SendReceipt, e
 				err = fmt.Errorf("%w: go-amqp: panic: %v", ErrNotSent, p)
 			}
 			close(done)
-			<-g
+			g.leave()
 		}()
 		receipt, err = transfer()
 	}()
@@ -114,6 +117,11 @@ func awaitOutcome(ctx context.Context, receipt *amqp.SendReceipt) error {
 		}
 		return err
 	}
+	return outcomeError(state)
+}
+
+// outcomeError returns nil for an accepted message, and else the peer's *amqp.Error or a *ValueError.
+func outcomeError(state amqp.DeliveryState) error {
 	outcome, why := "unknown", ErrOutcomeUnknown
 	switch state := state.(type) {
 	case *amqp.StateAccepted:

@@ -42,6 +42,7 @@ type Broker struct {
 	Product          string // announced in the open
 	Sessions         int    // unless it is 0, channel-max plus one; a connection that begins more is dropped
 	UniqueIDs        bool   // refuse a container-id that is in use, as ActiveMQ does
+	FirstDelivery    uint32 // the first delivery-id of a connection
 	RequeuesRejected bool
 	NeverSettles     bool // store received messages, but send no outcome
 
@@ -86,6 +87,7 @@ type Answer struct {
 
 	RefuseSilently bool // refuse with a null terminus and a detach without an error
 	PreSettles     bool // settle each delivery to a receiver as it is sent
+	MaxMessage     int  // announce this max-message-size
 }
 
 // Accepted, Released, Rejected and Modified return delivery states for [Broker.Outcome]. Rejected

@@ -28,7 +28,7 @@ type connection struct {
 func (b *Broker) Dial() net.Conn {
 	here, there := net.Pipe()
 	b.mu.Lock()
-	c := &connection{broker: b, socket: there, number: b.connections, out: make(chan []byte, 1000), links: map[[2]uint32]*link{}}
+	c := &connection{broker: b, delivery: b.FirstDelivery, socket: there, number: b.connections, out: make(chan []byte, 1000), links: map[[2]uint32]*link{}}
 	b.connections++
 	b.logins = append(b.logins, Login{Connection: c.number})
 	b.live = append(b.live, c)

@@ -29,11 +29,37 @@ func (b *Broker) Abort(address string, start []byte) {
 	})
 }
 
-// Unblock grants credit to the senders of an address; see Answer.Blocked.
+// Unblock grants credit to the senders of an address; see Answer.Blocked, TakeCredit and TakeWindow.
 func (b *Broker) Unblock(address string) {
 	b.eachLink(address, func(l *link) {
 		if !l.Receiver {
 			l.credit = window
+			l.conn.flow(l, false)
+		}
+	})
+}
+
+// TakeCredit takes back the credit of the senders of an address, as if all their messages so far were
+// still on their way.
+func (b *Broker) TakeCredit(address string) { b.restrict(address, 1<<30, 0) }
+
+// TakeWindow is like TakeCredit for the windows of their sessions.
+func (b *Broker) TakeWindow(address string) { b.restrict(address, 0, window) }
+
+func (b *Broker) restrict(address string, frames, credit uint32) {
+	u := func(n uint32) []byte { return wire.AppendUint(nil, n) }
+	b.eachLink(address, func(l *link) {
+		if !l.Receiver {
+			l.conn.write(l.channel, composite(0x13, u(0), u(frames), u(l.conn.delivery), u(1<<30), u(l.Handle), u(0), u(credit)))
+		}
+	})
+}
+
+// UseUpCredit advances the delivery-count of the receivers of an address until they have no credit.
+func (b *Broker) UseUpCredit(address string) {
+	b.eachLink(address, func(l *link) {
+		if l.Receiver {
+			l.count, l.credit = l.count+l.credit, 0
 			l.conn.flow(l, false)
 		}
 	})

@@ -85,7 +85,7 @@ func (c *connection) attach(channel uint16, fields [][]byte) {
 	}
 	l := &link{Attach: a, answer: answer, conn: c, channel: channel, unsettled: map[uint32]message{}}
 	c.links[[2]uint32{uint32(channel), a.Handle}] = l
-	c.write(channel, composite(0x12, at(fields, 0), at(fields, 1), role, at(fields, 3), at(fields, 4), source, target, nil, nil, wire.AppendUint(nil, 0)))
+	c.write(channel, composite(0x12, at(fields, 0), at(fields, 1), role, at(fields, 3), at(fields, 4), source, target, nil, nil, wire.AppendUint(nil, 0), wire.AppendUlong(nil, uint64(answer.MaxMessage))))
 	if a.Receiver {
 		l.from = c.source(a)
 		l.from.links = append(l.from.links, l)

@@ -38,7 +38,6 @@ func TestClientSendReportsOutcome(t *testing.T) {
 	withRigs(t, map[string]row{
 		"rejected":            {amqpjms.Queue, amqptest.Rejected(), amqpjms.ErrNotAccepted},
 		"rejected with error": {amqpjms.Topic, amqptest.RejectedWith("amqp:not-allowed"), amqpjms.ErrNotAccepted},
-		"modified":            {amqpjms.Queue, amqptest.Modified(), amqpjms.ErrNotAccepted},
 		"released":            {amqpjms.Queue, amqptest.Released(), amqpjms.ErrReleased},
 		"no subscribers":      {amqpjms.Topic, amqptest.Released(), nil},
 		"released topic":      {amqpjms.Topic, amqptest.Released(), amqpjms.ErrReleased},

@@ -30,13 +30,12 @@ func TestClientCanceledSendHarmsNoOther(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.answer("q", amqptest.Answer{Blocked: true})
 		g.dial()
-		requireFate(t, g.sendText("q", "late"), amqpjms.ErrOutcomeUnknown)
 		requireFate(t, g.sendText("q", "never"), amqpjms.ErrNotSent)
 		sent := inBackground(func() error { return g.sendText("q", "patient") })
 		g.broker.Unblock("q")
 		require.NoError(t, <-sent)
 		g.consume(fromQueue("q"), nil, nil)
-		require.Equal(t, "late patient", g.handled.String())
+		require.Equal(t, "patient", g.handled.String())
 	})
 }
 

@@ -1,8 +1,3 @@
-// Package transport has wrappers for the net.Conn of a go-amqp connection, above TLS.
-//
-// go-amqp decodes every message, and closes the link or panics where it cannot. A [Conn] therefore
-// hides messages from it in an envelope: a data section whose content is the message on the wire, or
-// for a received message of several frames a ticket, which saves go-amqp's three copies of it.
 package transport
 
 import (
@@ -24,10 +19,14 @@ const (
 	closeLimit = time.Second
 )
 
-// A Conn carries messages in envelopes, gathers frames into few writes, and keeps go-amqp from
-// deleting durable subscriptions. Its first error is final, even a timeout.
+// A Conn carries messages in envelopes, gathers frames into few writes, and makes the other changes
+// that the package comment lists. Its first error is final, even a timeout.
 type Conn struct {
 	net.Conn
+
+	// WornAfter is the number of frames for [Link.Worn]. Tests may lower it before they send.
+	WornAfter uint32
+
 	in reader
 
 	over     chan struct{} // closed when the peer has closed, or the connection has failed
@@ -40,8 +39,8 @@ type Conn struct {
 	out      []byte     // frames that wait for the flusher
 	deadline time.Time  // of writes
 	links    map[linkKey]*Link
-	sessions map[uint16][]byte // by channel: nil, or a begin that waits for the end of the session
-	parcels  map[uint64]parcel // by ticket
+	sessions map[uint16]*session // by channel
+	parcels  map[uint64]parcel   // by ticket
 	tickets  uint64
 	saidBye  bool // a close frame was written
 	closing  bool
@@ -60,8 +59,9 @@ type Peer struct {
 // Wrap returns a connection for amqp.NewConn. A received frame of more than maxFrame bytes is an
 // error, and of a message only maxMessage bytes are kept; see [Conn.Open].
 func Wrap(conn net.Conn, maxFrame, maxMessage int) *Conn {
-	c := &Conn{Conn: conn, over: make(chan struct{}), flushed: make(chan struct{}), links: map[linkKey]*Link{}, sessions: map[uint16][]byte{}}
-	c.in = reader{from: bufio.NewReaderSize(conn, 2*maxFrame), maxFrame: maxFrame, maxMessage: maxMessage, incomplete: map[linkKey]*assembly{}, links: map[linkKey]*Link{}}
+	c := &Conn{Conn: conn, WornAfter: wornAfter, over: make(chan struct{}), flushed: make(chan struct{}), links: map[linkKey]*Link{}, sessions: map[uint16]*session{}}
+	c.in = reader{from: bufio.NewReaderSize(conn, 2*maxFrame), maxFrame: maxFrame, maxMessage: maxMessage, incomplete: map[linkKey]*assembly{}}
+	c.in.links, c.in.sessions = map[linkKey]*Link{}, map[uint16]*session{}
 	c.parcels = map[uint64]parcel{}
 	c.markOver = sync.OnceFunc(func() { close(c.over) })
 	c.filled.L, c.drained.L = &c.mu, &c.mu
@@ -82,8 +82,12 @@ func (c *Conn) SetDeadline(t time.Time) error {
 	return c.SetReadDeadline(t)
 }
 
-// SetWriteDeadline sets the deadline of the frames that are not yet on their way.
+// SetWriteDeadline sets the deadline of the frames that are not yet on their way. One that has
+// already passed means none: go-amqp sets that for each heartbeat if its WriteTimeout is turned off.
 func (c *Conn) SetWriteDeadline(t time.Time) error {
+	if time.Until(t) <= 0 {
+		t = time.Time{}
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.deadline = t
@@ -116,6 +120,9 @@ func (c *Conn) fail(err error) error {
 	first := c.err == nil
 	if first {
 		c.err = err
+		for _, l := range c.links {
+			l.seal()
+		}
 	}
 	err = c.err
 	c.mu.Unlock()

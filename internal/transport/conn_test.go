@@ -197,6 +197,7 @@ func FuzzEnvelope(f *testing.F) {
 
 func TestWrite(t *testing.T) {
 	const (
+		begin   = "005311 45"
 		plain   = "005312 c0 0f 06 a1016e 43 41 40 40 005328 c0 02 01 40"
 		durable = "005312 c0 11 06 a1016e 43 41 40 40 005328 c0 04 02 40 5202"
 		closing = "005316 c0 03 02 43 41"
@@ -220,7 +221,9 @@ func TestWrite(t *testing.T) {
 	} {
 		socket := &scriptConn{}
 		c := Wrap(socket, MinFrame, 1)
-		_, err := c.Write(framed(row.attach))
+		_, err := c.Write(framed(begin))
+		require.NoError(t, err, row.name)
+		_, err = c.Write(framed(row.attach))
 		require.NoError(t, err, row.name)
 		l := c.Link("n")
 		if row.then != nil {
@@ -229,7 +232,7 @@ func TestWrite(t *testing.T) {
 		_, err = c.Write(framed(row.in))
 		require.NoError(t, err, row.name)
 		require.NoError(t, c.Close())
-		require.Equal(t, append(framed(row.attach), row.want...), socket.out, row.name)
+		require.Equal(t, append(framed(begin, row.attach), row.want...), socket.out, row.name)
 		require.Equal(t, row.deliveries, l.Deliveries(), row.name)
 	}
 }

@@ -55,10 +55,8 @@ func (c *Conn) envelop(f *frame, prefix []byte) []byte {
 	r, link := &c.in, f.link(transferHandle)
 	a, more, aborted := r.incomplete[link], f.flag(transferMore), f.flag(transferAborted)
 	settled := f.flag(transferSettled) || a != nil && a.settled
-	if settled && !more && !aborted {
-		if l := r.links[link]; l != nil {
-			l.preSettles.Store(true)
-		}
+	if !more || aborted {
+		r.links[link].arrived(settled && !aborted)
 	}
 	if a == nil {
 		if !more && !aborted && len(f.payload) <= r.maxMessage {

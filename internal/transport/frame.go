@@ -16,7 +16,9 @@ const (
 	performOpen        = 0x10
 	performBegin       = 0x11
 	performAttach      = 0x12
+	performFlow        = 0x13
 	performTransfer    = 0x14
+	performDisposition = 0x15
 	performDetach      = 0x16
 	performEnd         = 0x17
 	performClose       = 0x18
@@ -35,16 +37,34 @@ const (
 	openOffered    = 7
 	openDesired    = 8
 
-	attachName   = 0
-	attachHandle = 1
-	attachRole   = 2 // true for a receiver
-	attachSource = 5
+	beginRemoteChannel = 0
+	beginWindow        = 2
+
+	attachName       = 0
+	attachHandle     = 1
+	attachRole       = 2 // true for a receiver
+	attachSource     = 5
+	attachCount      = 9
+	attachMaxMessage = 10
+
+	flowNextIncoming = 0
+	flowWindow       = 1
+	flowNextOutgoing = 2
+	flowHandle       = 4
+	flowCount        = 5
+	flowCredit       = 6
+	flowDrain        = 8
+	flowEcho         = 9
 
 	transferHandle  = 0
 	transferID      = 1
 	transferSettled = 4
 	transferMore    = 5
 	transferAborted = 9
+
+	dispositionRole  = 0 // true for a receiver
+	dispositionFirst = 1
+	dispositionLast  = 2
 
 	detachHandle = 0
 	detachClosed = 1
@@ -79,7 +99,7 @@ type frame struct {
 	err          error
 }
 
-// parse reads a whole frame. It finds the fields only of the performatives that are named above.
+// parse reads a whole frame. It finds the fields only of the performatives whose fields are always needed.
 func (f *frame) parse(b []byte) {
 	f.kind, f.channel = b[5], binary.BigEndian.Uint16(b[6:])
 	f.code, f.performative, f.count, f.payload, f.err = 0, b[:0], 0, nil, nil
@@ -99,15 +119,27 @@ func (f *frame) parse(b []byte) {
 		return
 	}
 	switch f.code = code; code {
-	case performOpen, performAttach, performTransfer, performDetach, performSASLOutcome:
-		outer, n := r.Fields(len(f.fields))
-		for i := range n {
-			f.fields[i] = r.Value()
-		}
-		r.Leave(outer)
-		f.count, f.performative, f.payload = n, r.Since(0), r.Remaining()
+	case performOpen, performBegin, performAttach, performFlow, performTransfer, performDetach, performSASLOutcome:
+		f.readFields(&r)
 	}
 	f.check(&r)
+}
+
+// findFields finds the fields that parse has left out.
+func (f *frame) findFields() {
+	r := wire.NewReader(f.performative)
+	r.Descriptor()
+	f.readFields(&r)
+	f.check(&r)
+}
+
+func (f *frame) readFields(r *wire.Reader) {
+	outer, n := r.Fields(len(f.fields))
+	for i := range n {
+		f.fields[i] = r.Value()
+	}
+	r.Leave(outer)
+	f.count, f.performative, f.payload = n, r.Since(0), r.Remaining()
 }
 
 func (f *frame) check(r *wire.Reader) {
@@ -147,6 +179,16 @@ func (f *frame) number(i int, absent uint32) uint32 {
 	return r.Uint()
 }
 
+// text returns a string field, "" if it is absent.
+func (f *frame) text(i int) string {
+	if !f.has(i) {
+		return ""
+	}
+	r := wire.NewReader(f.fields[i])
+	defer f.check(&r)
+	return string(r.String())
+}
+
 // link returns the link whose handle is in a field.
 func (f *frame) link(handle int) linkKey { return linkKey{f.channel, f.number(handle, 0)} }
 
@@ -159,6 +201,13 @@ func (f *frame) set(i int, value []byte) {
 }
 
 func (f *frame) setFlag(i int, v bool) { f.set(i, wire.AppendBoolean(nil, v)) }
+
+// setNumber sets a uint field, unless it has that value.
+func (f *frame) setNumber(i int, v uint32) {
+	if !f.has(i) || f.number(i, 0) != v {
+		f.set(i, wire.AppendUint(nil, v))
+	}
+}
 
 // appendHead appends the frame up to its payload, with prefix before that and without an extended
 // header, which go-amqp cannot skip.

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"github.com/amqpjms/amqpjms/internal/wire"
@@ -8,20 +9,33 @@ import (
 
 // A Link is a link that go-amqp has attached.
 type Link struct {
-	preSettles atomic.Bool
+	conn     *Conn
+	session  *session
+	name     string
+	receives bool
+	changed  chan struct{} // wakes AwaitRoom
 
-	conn *Conn // whose mutex guards the fields below
-	name string
+	deliveries       atomic.Uint64
+	preSettles, worn atomic.Bool
 
+	received uint32 // a receiver's delivery-count as go-amqp has it; only the reader uses it
+
+	// Conn.mu guards these.
+	maxMessage uint64
 	kept       bool // its source is durable, so no closing detach goes out
 	sealed     bool
-	deliveries uint64
+	credit     allowance // of a sender
+	skipped    uint32    // by how much the peer has advanced a receiver's delivery-count
+	draining   bool      // the last flow of a receiver had the drain flag
 }
 
 // attach starts to follow a link. c.mu is held.
 func (c *Conn) attach(f *frame) {
-	name := wire.NewReader(f.fields[attachName])
-	l := &Link{conn: c, name: string(name.String())}
+	s := c.sessions[f.channel]
+	if s == nil {
+		return
+	}
+	l := &Link{conn: c, session: s, name: f.text(attachName), receives: f.flag(attachRole), changed: make(chan struct{}, 1)}
 	if f.has(attachSource) {
 		source := wire.NewReader(f.fields[attachSource])
 		source.Descriptor()
@@ -29,20 +43,54 @@ func (c *Conn) attach(f *frame) {
 		source.SkipN(sourceDurable)
 		l.kept = source.Uint() > 0 // 0 if it is absent
 	}
-	c.links[f.link(attachHandle)] = l
+	c.links[f.link(attachHandle)], s.links = l, append(s.links, l)
 }
 
-// attached notes the peer's handle for a link.
+// attached notes the peer's side of a link. c.mu is held.
 func (c *Conn) attached(f *frame) {
-	if f.has(attachName) {
-		name := wire.NewReader(f.fields[attachName])
-		c.in.links[f.link(attachHandle)] = c.Link(string(name.String()))
+	s := c.in.sessions[f.channel]
+	if s == nil {
+		return
+	}
+	for _, l := range s.links {
+		if l.name != f.text(attachName) || l.receives == f.flag(attachRole) {
+			continue
+		}
+		c.in.links[f.link(attachHandle)], l.received = l, f.number(attachCount, 0)
+		if f.has(attachMaxMessage) {
+			r := wire.NewReader(f.fields[attachMaxMessage])
+			l.maxMessage = r.Ulong()
+			f.check(&r)
+			f.set(attachMaxMessage, wire.AppendNull(nil))
+		}
 	}
 }
 
-// PreSettles reports whether the peer has sent a settled message on the link, which it will not deliver
-// again. That is known before go-amqp hands out the message.
-func (l *Link) PreSettles() bool { return l.preSettles.Load() }
+// detach stops following a link. c.mu is held.
+func (c *Conn) detach(f *frame) {
+	key := f.link(detachHandle)
+	l := c.links[key]
+	if l == nil {
+		return
+	}
+	if l.kept {
+		f.setFlag(detachClosed, false) // [amqp 2.6.4]
+	}
+	l.seal()
+	l.session.links = slices.DeleteFunc(l.session.links, func(other *Link) bool { return other == l })
+	delete(c.links, key)
+}
+
+// detached forgets the peer's side of a link. c.mu is held.
+func (c *Conn) detached(f *frame) {
+	key := f.link(detachHandle)
+	if l := c.in.links[key]; l != nil {
+		l.seal()
+	}
+	delete(c.in.links, key)
+	delete(c.in.incomplete, key)
+	f.setFlag(detachClosed, true)
+}
 
 // Link returns the link with a name. If that has ended, it returns one on which nothing happens.
 func (c *Conn) Link(name string) *Link {
@@ -53,30 +101,45 @@ func (c *Conn) Link(name string) *Link {
 			return l
 		}
 	}
-	return &Link{conn: c}
+	return &Link{conn: c, session: newSession(), sealed: true}
 }
 
-// admit counts a transfer, and reports whether it may go out.
-func (l *Link) admit(first bool) bool {
-	if first && !l.sealed {
-		l.deliveries++
+// arrived counts a delivery that is complete or aborted. l may be nil.
+func (l *Link) arrived(preSettled bool) {
+	if l == nil {
+		return
 	}
-	return !l.sealed
+	if l.received++; preSettled {
+		l.preSettles.Store(true)
+	}
 }
 
-// Deliveries returns the number of messages of which any part may have reached the peer.
-func (l *Link) Deliveries() uint64 {
+// PreSettles reports whether the peer has sent a settled message on the link, which it will not deliver
+// again. That is known before go-amqp hands out the message.
+func (l *Link) PreSettles() bool { return l.preSettles.Load() }
+
+// MaxMessage returns the peer's max-message-size, or 0 for none. go-amqp does not learn it.
+func (l *Link) MaxMessage() uint64 {
 	l.conn.mu.Lock()
 	defer l.conn.mu.Unlock()
-	return l.deliveries
+	return l.maxMessage
 }
 
-// Seal drops all further transfers of a failed link, which makes Deliveries final. The link's session
-// must not send on other links, as its delivery-ids may then have a gap.
+// Deliveries returns the number of messages of which any part may reach the peer.
+func (l *Link) Deliveries() uint64 { return l.deliveries.Load() }
+
+// Seal drops all further transfers of a failed link, which makes Deliveries final. The end of the link
+// seals it too. Its session must not send on other links, as its delivery-ids may then have a gap.
 func (l *Link) Seal() {
 	l.conn.mu.Lock()
 	defer l.conn.mu.Unlock()
+	l.seal()
+}
+
+func (l *Link) seal() {
 	l.sealed = true
+	l.session.held = slices.DeleteFunc(l.session.held, func(h heldFrame) bool { return h.link == l })
+	l.wake()
 }
 
 // AllowClose lets a closing detach go out, which deletes the link's durable subscription.

@@ -16,37 +16,28 @@ func (c *Conn) outgoing(f *frame) bool {
 			f.cutEnvelope()
 		}
 		l := c.links[f.link(transferHandle)]
-		return l == nil || l.admit(first)
+		return l == nil || l.admit(f, first)
+	case performDisposition:
+		c.restoreLastID(f)
+	case performFlow:
+		c.outgoingFlow(f)
 	case performOpen:
 		f.set(openMaxFrame, wire.AppendUint(nil, uint32(c.in.maxFrame)))
 		// Without it, two Clients with one id take a subscription from each other at Broker-J.
 		f.set(openDesired, appendSymbols(nil, "sole-connection-for-container"))
 	case performBegin:
-		// When the peer ends a session, go-amqp may reuse its channel before it has answered.
-		if _, inUse := c.sessions[f.channel]; inUse {
-			c.sessions[f.channel] = f.appendHead(nil, nil)
-			return false
-		}
-		c.sessions[f.channel] = nil
+		return c.begin(f)
 	case performAttach:
 		if !f.flag(attachRole) {
 			f.set(attachSource, senderSource())
 		}
 		c.attach(f)
 	case performDetach:
-		key := f.link(detachHandle)
-		if l := c.links[key]; l != nil && l.kept {
-			f.setFlag(detachClosed, false) // [amqp 2.6.4]
-		}
-		delete(c.links, key)
+		c.detach(f)
 	case performEnd:
-		deleteChannel(c.links, f.channel)
+		c.end(f)
 		c.nudge(time.Millisecond)
-		if begin := c.sessions[f.channel]; begin != nil {
-			c.out, c.sessions[f.channel] = append(f.appendHead(c.out, nil), begin...), nil
-			return false
-		}
-		delete(c.sessions, f.channel)
+		return false
 	case performClose:
 		c.saidBye = true
 	}

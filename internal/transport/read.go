@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
-	"maps"
 	"math"
 
 	"github.com/amqpjms/amqpjms/internal/wire"
@@ -18,8 +17,9 @@ type reader struct {
 	offset               int64 // in the stream
 	framed               bool  // the last protocol header has been read
 	incomplete           map[linkKey]*assembly
-	links                map[linkKey]*Link // by the peer's channel and handle
-	spare                []byte            // of the last assembly, for the next
+	links                map[linkKey]*Link   // by the peer's channel and handle
+	sessions             map[uint16]*session // by the peer's channel
+	spare                []byte              // of the last assembly, for the next
 	frame                frame
 	head, payload        []byte // of the current frame, not yet read
 	space                []byte // of head
@@ -75,12 +75,13 @@ func (c *Conn) readFrame() error {
 		}
 		f := &r.frame
 		f.parse(b)
+		r.space = r.space[:0]
 		var space [Overhead]byte
 		prefix := c.incoming(f, space[:0])
 		if f.err != nil {
 			return fmt.Errorf("malformed frame at byte %d: %w", r.offset, f.err)
 		}
-		r.space = f.appendHead(r.space[:0], prefix)
+		r.space = f.appendHead(r.space, prefix)
 		r.head, r.payload = r.space, f.payload
 	}
 	r.offset += int64(len(b))
@@ -92,25 +93,36 @@ func (c *Conn) readFrame() error {
 func (c *Conn) incoming(f *frame, prefix []byte) []byte {
 	switch f.code {
 	case performTransfer:
+		c.hideLastID(f)
 		return c.envelop(f, prefix)
-	case performAttach:
-		c.attached(f)
-	case performDetach:
-		delete(c.in.links, f.link(detachHandle))
-		delete(c.in.incomplete, f.link(detachHandle))
-		f.setFlag(detachClosed, true) // after any other, the link hangs in go-amqp
-	case performEnd:
-		deleteChannel(c.in.links, f.channel)
-		deleteChannel(c.in.incomplete, f.channel)
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		maps.DeleteFunc(c.parcels, func(_ uint64, p parcel) bool { return p.channel == f.channel })
+	case performDisposition:
+		c.in.splitAtLastID(f)
+	case performBegin, performAttach, performFlow, performDetach, performEnd:
+		c.follow(f)
 	case performClose:
 		c.markOver()
 	case performOpen, performSASLOutcome:
 		c.watch(f)
 	}
 	return prefix
+}
+
+// follow notes what the peer says about a session or link.
+func (c *Conn) follow(f *frame) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch f.code {
+	case performBegin:
+		c.begun(f)
+	case performAttach:
+		c.attached(f)
+	case performFlow:
+		c.incomingFlow(f)
+	case performDetach:
+		c.detached(f)
+	case performEnd:
+		c.ended(f.channel)
+	}
 }
 
 // watch notes what the peer says in the handshake.

@@ -1,0 +1,131 @@
+package clienttest
+
+import (
+	"context"
+	"errors"
+	"math"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/stretchr/testify/require"
+)
+
+func TestClientSendWaitsForRoom(t *testing.T) {
+	type row struct {
+		block, then func(*amqptest.Broker, string)
+	}
+	credit, window := (*amqptest.Broker).TakeCredit, (*amqptest.Broker).TakeWindow
+	withRigs(t, map[string]row{
+		"credit returns":        {credit, (*amqptest.Broker).Unblock},
+		"window returns":        {window, (*amqptest.Broker).Unblock},
+		"detach without credit": {credit, (*amqptest.Broker).Detach},
+		"detach without window": {window, (*amqptest.Broker).Detach},
+		"connection is lost":    {window, func(b *amqptest.Broker, _ string) { b.Cut() }},
+	}, func(t *testing.T, g *rig, row row) {
+		g.dial()
+		require.NoError(t, g.sendText("q", "first"))
+		row.block(g.broker, "q")
+		synctest.Wait()
+		err := g.sendText("q", "never")
+		requireFate(t, err, amqpjms.ErrNotSent)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.ErrorContains(t, err, "flow control")
+		require.NoError(t, g.sendText("other", ""))
+
+		send := func() error { return g.sendText("q", "patient") }
+		one, other := inBackground(send), inBackground(send)
+		row.then(g.broker, "q")
+		require.NoError(t, errors.Join(<-one, <-other))
+		g.consume(fromQueue("q"), nil, nil)
+		require.Equal(t, "first patient patient", g.handled.String())
+	})
+}
+
+func TestClientRefusedMessageMayHaveArrived(t *testing.T) {
+	type row struct {
+		peer  amqpjms.Peer
+		kind  amqpjms.DestinationKind
+		state []byte
+		fate  error
+	}
+	withRigs(t, map[string]row{
+		"modified":                   {amqpjms.Artemis(), amqpjms.Queue, amqptest.Modified(), amqpjms.ErrOutcomeUnknown},
+		"RabbitMQ topic":             {amqpjms.RabbitMQ(), amqpjms.Topic, amqptest.Rejected(), amqpjms.ErrOutcomeUnknown},
+		"RabbitMQ topic, with error": {amqpjms.RabbitMQ(), amqpjms.Topic, amqptest.RejectedWith("amqp:resource-limit-exceeded"), amqpjms.ErrOutcomeUnknown},
+		"RabbitMQ queue":             {amqpjms.RabbitMQ(), amqpjms.Queue, amqptest.Rejected(), amqpjms.ErrNotSent},
+		"other topic":                {amqpjms.Artemis(), amqpjms.Topic, amqptest.Rejected(), amqpjms.ErrNotSent},
+	}, func(t *testing.T, g *rig, row row) {
+		g.options.Peer, g.broker.Outcome = row.peer, func(string, []byte) []byte { return row.state }
+		g.dial()
+		stamp, err := g.Send(t.Context(), amqpjms.Producer{Destination: row.kind.Named("q")}, amqpjms.NewText(""))
+		requireFate(t, err, row.fate)
+		require.ErrorIs(t, err, amqpjms.ErrNotAccepted)
+		require.True(t, errors.As(err, new(*amqpjms.ValueError)) || errors.As(err, new(*amqp.Error)), "%v", err)
+		require.Equal(t, row.fate == amqpjms.ErrNotSent, stamp == amqpjms.Stamp{})
+		require.Equal(t, 1, g.frames("transfer", ""))
+	})
+}
+
+func TestClientMessageOfLinksMaxSize(t *testing.T) {
+	withRigs(t, map[string]int{"short": 1, "one frame": 300, "several frames": 200_000}, func(t *testing.T, g *rig, size int) {
+		g.dial()
+		text := strings.Repeat("x", size)
+		require.NoError(t, g.sendText("p", text))
+		g.answer("q", amqptest.Answer{MaxMessage: len(g.broker.Messages("p")[0])})
+		err := g.sendText("q", text+"x")
+		requireFate(t, err, amqpjms.ErrNotSent)
+		require.ErrorContains(t, err, string(amqp.ErrCondMessageSizeExceeded))
+		require.NoError(t, g.sendText("q", text))
+		g.consume(fromQueue("q"), nil, nil)
+		require.Equal(t, text, g.handled.String())
+	})
+}
+
+func TestClientConsumesPastLastDeliveryID(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.FirstDelivery = math.MaxUint32 - 1
+		g.dial()
+		g.publish("q", "a/1", "a/2", "a/3", "a/4")
+		g.consume(fromQueue("q"), nil, nil)
+		require.Equal(t, "a/1 a/2 a/3 a/4", g.handled.String())
+		g.crash()
+		require.Empty(t, g.stored("q"))
+	})
+}
+
+func TestClientConsumesAfterPeerUsedUpCredit(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.consume(fromQueue("q"), nil, nil)
+		for _, text := range []string{"1", "2", "3"} {
+			g.broker.UseUpCredit("q")
+			g.publish("q", text)
+		}
+		require.Equal(t, "1 2 3", g.handled.String())
+	})
+}
+
+func TestClientCountsSends(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		outcomes := [][]byte{amqptest.Accepted(), amqptest.Accepted(), amqptest.Released(), amqptest.Released(), amqptest.Modified()}
+		g.options.Peer, g.broker.Outcome = amqpjms.RabbitMQ(), func(string, []byte) (state []byte) {
+			state, outcomes = outcomes[0], outcomes[1:]
+			return state
+		}
+		g.dial()
+		require.NoError(t, g.sendText("q", ""))
+		g.broker.Detach("/queues/q")
+		synctest.Wait()
+		require.NoError(t, g.sendText("q", "takes a second link"))
+		require.NoError(t, g.Forward(t.Context(), amqpjms.Topic.Named("unheard"), viewAsReceived(&amqp.Message{Value: ""})))
+		requireFate(t, g.sendText("q", ""), amqpjms.ErrNotSent)
+		requireFate(t, g.sendText("", ""), amqpjms.ErrNotSent)
+		requireFate(t, g.sendText("q", ""), amqpjms.ErrOutcomeUnknown)
+		s := g.Status()
+		require.Equal(t, []int64{3, 2, 1}, []int64{s.Sent, s.NotSent, s.Unknown})
+	})
+}

@@ -1,0 +1,156 @@
+//go:build interop
+
+package interop
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// A flood is 32 goroutines that send until their first error, or until it is stopped.
+type flood struct {
+	sent   atomic.Int64
+	cancel func()
+	done   sync.WaitGroup
+	errs   [32]error
+}
+
+func (s service) flood(t *testing.T, to node, size int, pause time.Duration) *flood {
+	ctx, cancel := context.WithCancel(t.Context())
+	f, m := &flood{cancel: cancel}, amqpjms.NewText(strings.Repeat("x", size))
+	for i := range f.errs {
+		f.done.Go(func() {
+			for ; f.errs[i] == nil; time.Sleep(pause) {
+				if _, f.errs[i] = s.Send(ctx, to.producer(), m); f.errs[i] == nil {
+					f.sent.Add(1)
+				}
+			}
+		})
+	}
+	return f
+}
+
+// awaitMore waits until more messages than these are accepted.
+func (f *flood) awaitMore(t *testing.T, than int64) {
+	t.Helper()
+	require.Eventually(t, func() bool { return f.sent.Load() > than }, 3*patience, time.Millisecond, "more than %d messages", than)
+}
+
+// awaitStandstill waits until nothing is accepted for a while, and returns the number so far.
+func (f *flood) awaitStandstill(t *testing.T, most int64) int64 {
+	t.Helper()
+	for before := int64(-1); ; time.Sleep(3 * time.Second) {
+		sent := f.sent.Load()
+		if require.LessOrEqual(t, sent, most, "accepted messages"); sent == before {
+			return sent
+		}
+		before = sent
+	}
+}
+
+// stop checks that no send has failed by itself, and returns how many outcomes are unknown.
+func (f *flood) stop(t *testing.T) (unknown int) {
+	t.Helper()
+	f.cancel()
+	f.done.Wait()
+	for _, err := range f.errs {
+		if require.ErrorIs(t, err, context.Canceled); errors.Is(err, amqpjms.ErrOutcomeUnknown) {
+			unknown++
+		}
+	}
+	return unknown
+}
+
+// Broker-J takes back the credit of a queue that has 100 KB.
+func TestClientWaitsForFullQueue(t *testing.T) {
+	on(t, func(t *testing.T, s *site) {
+		c, q := s.service(t), s.queue(t, "block."+s.name)
+		f := c.flood(t, q, 1000, 0)
+		f.awaitMore(t, 50)
+		sent := f.awaitStandstill(t, 500)
+		t.Logf("the queue took %d messages", sent)
+		assert.LessOrEqual(t, f.stop(t), 1, "only a send that crossed the broker's flow is in doubt")
+
+		in := c.mailbox(t, q.consumer())
+		for range sent {
+			in.next(t)
+		}
+		c.sendTexts(t, q, "there is room again")
+	}, installedBrokerJ())
+}
+
+// RabbitMQ takes back the session window, and ends a session that goes on.
+func TestClientWaitsForMemoryAlarm(t *testing.T) {
+	server, rabbitmqctl := controlledRabbitMQ(t)
+	admin := installedRabbitMQ().dial(t, server.hostPort)
+	c := admin.service(t)
+	floods := []*flood{c.flood(t, admin.queue(t, "small"), 1000, 0), c.flood(t, admin.queue(t, "several-frames"), 140_000, 200*time.Millisecond)}
+	for _, f := range floods {
+		f.awaitMore(t, 0)
+	}
+	rabbitmqctl("set_vm_memory_high_watermark", "0")
+	var sent []int64
+	for _, f := range floods {
+		sent = append(sent, f.awaitStandstill(t, f.sent.Load()+100_000))
+	}
+	_, err := c.Send(limitedTo(t, time.Second), amqpjms.Producer{Destination: amqpjms.Queue.Named("interop")}, amqpjms.NewText("on a new link"))
+	assert.ErrorIs(t, err, amqpjms.ErrNotSent)
+
+	rabbitmqctl("set_vm_memory_high_watermark", "0.6")
+	for i, f := range floods {
+		f.awaitMore(t, sent[i]+100)
+		f.stop(t)
+	}
+}
+
+// controlledRabbitMQ starts the installed RabbitMQ for one test, and returns its rabbitmqctl too.
+func controlledRabbitMQ(t *testing.T) (*server, func(args ...string)) {
+	dir, epmdPort := t.TempDir(), ""
+	path := "PATH=" + filepath.Join(cache(t), "rabbitmq", "bin") + string(os.PathListSeparator) + os.Getenv("PATH")
+	s := rabbitServer(t, func(ports ...string) *exec.Cmd {
+		epmdPort = ports[2]
+		return exec.Command("env", append([]string{path, "./rabbitmq.sh", dir}, ports...)...)
+	})
+	s.process = s.launch(t)
+	return s, func(args ...string) {
+		out, err := exec.CommandContext(limitedTo(t, startLimit), "env", append([]string{
+			path, "LANG=C.UTF-8", "HOME=" + dir, "ERL_EPMD_ADDRESS=127.0.0.1", "ERL_EPMD_PORT=" + epmdPort,
+			"ERL_FLAGS=-kernel inet_dist_use_interface {127,0,0,1}", "rabbitmqctl", "--longnames", "--node", "interop@127.0.0.1",
+		}, args...)...).CombinedOutput()
+		require.NoError(t, err, "%s", out)
+	}
+}
+
+// RabbitMQ rejects a message for a topic if one queue is full, though the others take it.
+func TestClientReportsPartlyRefusedMessage(t *testing.T) {
+	on(t, func(t *testing.T, s *site) {
+		c, topic, roomy, full := s.service(t), s.topic(t, s.name), s.queue(t, s.name), s.name+".full"
+		require.NoError(t, s.management.declare(patiently(t), full, map[string]any{"x-max-length": int64(0), "x-overflow": "reject-publish"}))
+		for _, queue := range []string{s.name, full} {
+			verb, to, replyTo := "POST", "/bindings", "$me"
+			require.NoError(t, s.management.requests.Send(patiently(t), &amqp.Message{
+				Properties: &amqp.MessageProperties{MessageID: queue, To: &to, Subject: &verb, ReplyTo: &replyTo},
+				Value:      map[string]any{"source": "amq.topic", "destination_queue": queue, "binding_key": s.name, "arguments": map[string]any{}},
+			}, nil))
+			require.Equal(t, "204", *must(s.management.answers.Receive(patiently(t), nil)).Properties.Subject)
+		}
+		stamp, err := c.Send(patiently(t), topic.producer(), amqpjms.NewText(""))
+		assert.ErrorIs(t, err, amqpjms.ErrOutcomeUnknown)
+		assert.ErrorIs(t, err, amqpjms.ErrNotAccepted)
+		assert.NotErrorIs(t, err, amqpjms.ErrNotSent)
+		assert.Equal(t, stamp.MessageID, must(c.mailbox(t, roomy.consumer()).next(t).MessageID()))
+	}, installedRabbitMQ())
+}

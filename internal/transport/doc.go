@@ -1,0 +1,36 @@
+// Package transport has wrappers for the net.Conn of a go-amqp connection, above TLS.
+//
+// A [Conn] prefers watching frames to changing them. By watching it learns about the [Peer], which
+// messages have left, whether a queue pre-settles, and the credit of each sender. go-amqp's own count
+// wraps when a peer takes back credit that is already used, so senders wait in [Link.AwaitRoom].
+//
+// These are all its changes. goamqp_test.go shows on plain go-amqp that each is still needed.
+//
+// In both directions:
+//   - A message travels through go-amqp in an envelope, as go-amqp decodes every message, and closes
+//     the link or panics where it cannot. The envelope is a data section whose content is the message
+//     on the wire, or for a received message of several frames a ticket, which saves three copies.
+//   - go-amqp sees a session window that is always open, and the Conn holds back the transfers that do
+//     not fit. go-amqp's count of the window wraps too, and it misses a detach while it waits for it.
+//   - A received delivery-id of 4294967295 has a stand-in, as go-amqp loops for ever on a disposition
+//     that ends there. Senders never get that far; see [Link.Worn].
+//   - When the peer advances a receiver's delivery-count, which go-amqp ignores, its flow asks for an
+//     echo, and go-amqp's flows get the right count. That restores the credit.
+//
+// From the peer:
+//   - An extended frame header is removed, as go-amqp cannot skip it.
+//   - An attach loses its max-message-size, against which go-amqp would count the envelope.
+//   - A link's flow without link-credit gets the current one, as go-amqp's sender would panic.
+//   - An aborted delivery becomes a settled ticket, as go-amqp would not count its credit.
+//   - Every detach is closing, as after any other the link hangs in go-amqp.
+//
+// To the peer:
+//   - The open has a max-frame-size that leaves room for the envelope. It asks for
+//     sole-connection-for-container, which go-amqp cannot.
+//   - A begin waits for the end of the last session on its channel, which go-amqp may send later.
+//   - A sender's source names its outcomes, which go-amqp cannot.
+//   - Transfers on a link that has ended or is sealed are dropped, as go-amqp does not tell whether a
+//     failed send has left.
+//   - The detach of a durable source is not closing. go-amqp's always is, and deletes the subscription.
+//   - Heartbeats follow an end, as Artemis holds back its answer while go-amqp is silent.
+package transport

@@ -1,0 +1,148 @@
+package transport
+
+import (
+	"context"
+	"math"
+)
+
+// openWindow is the incoming-window of every peer as go-amqp sees it.
+const openWindow = math.MaxInt32
+
+// An allowance is a sender's link credit [amqp 2.6.7] or session window [amqp 2.5.6].
+type allowance struct {
+	used uint32 // the delivery-count or next-outgoing-id, which go-amqp starts at 0
+	left int64  // negative if the peer took back what was already used
+}
+
+// grant notes that the peer allows so many more, after the number that it has seen.
+func (a *allowance) grant(seen, more uint32) { a.left = int64(more) - int64(int32(a.used-seen)) }
+
+func (a *allowance) use() { a.used, a.left = a.used+1, a.left-1 }
+
+// A heldFrame is a transfer that waits for the session window.
+type heldFrame struct {
+	link    *Link
+	encoded []byte
+}
+
+// AwaitRoom waits until the peer allows the start of another message, or the link is sealed. Its only
+// error is that of ctx. Callers must take turns, each until go-amqp has written its message. The Conn
+// then holds back at most one message of the link.
+func (l *Link) AwaitRoom(ctx context.Context) error {
+	for !l.hasRoom() {
+		select {
+		case <-l.changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+func (l *Link) hasRoom() bool {
+	l.conn.mu.Lock()
+	defer l.conn.mu.Unlock()
+	return l.sealed || l.credit.left > 0 && l.session.window.left > 0
+}
+
+func (l *Link) wake() {
+	select {
+	case l.changed <- struct{}{}:
+	default:
+	}
+}
+
+// admit counts a transfer, and reports whether it goes out now. Conn.mu is held.
+func (l *Link) admit(f *frame, first bool) bool {
+	s := l.session
+	if l.sealed {
+		return false
+	}
+	if first {
+		l.deliveries.Add(1)
+		l.credit.use()
+	}
+	if s.window.used >= l.conn.WornAfter {
+		l.worn.Store(true)
+	}
+	if s.window.left <= 0 {
+		s.held = append(s.held, heldFrame{l, append(f.appendHead(nil, nil), f.payload...)})
+		return false
+	}
+	s.window.use()
+	return true
+}
+
+// incomingFlow follows and adapts a flow of the peer. c.mu is held.
+func (c *Conn) incomingFlow(f *frame) {
+	s := c.in.sessions[f.channel]
+	if s == nil {
+		return
+	}
+	s.window.grant(f.number(flowNextIncoming, 0), f.number(flowWindow, 0))
+	f.setNumber(flowWindow, openWindow)
+	if f.has(flowHandle) {
+		key := f.link(flowHandle)
+		switch l := c.in.links[key]; {
+		case l == nil: // its session is ending
+			f.setNumber(flowCredit, 0)
+		case l.receives:
+			l.followCount(f, c.in.incomplete[key] != nil)
+		case f.has(flowCredit):
+			l.credit.grant(f.number(flowCount, 0), f.number(flowCredit, 0))
+		default:
+			l.stateCredit(f)
+		}
+	}
+	if f.err == nil {
+		c.resume(s)
+	}
+}
+
+// resume sends the held frames that fit the window, and wakes the senders. c.mu is held.
+func (c *Conn) resume(s *session) {
+	for len(s.held) > 0 && s.window.left > 0 && !c.saidBye {
+		c.out = append(c.out, s.held[0].encoded...)
+		s.held[0], s.held = heldFrame{}, s.held[1:]
+		s.window.use()
+		c.filled.Signal()
+	}
+	for _, l := range s.links {
+		l.wake()
+	}
+}
+
+// stateCredit writes a sender's delivery-count and credit into a flow.
+func (l *Link) stateCredit(f *frame) {
+	f.setNumber(flowCount, l.credit.used)
+	f.setNumber(flowCredit, uint32(min(max(l.credit.left, 0), math.MaxUint32)))
+}
+
+// followCount notes the credit of a receiver that the peer has used up without messages. Unless that
+// answers a drain, it has go-amqp issue the credit again.
+func (l *Link) followCount(f *frame, withinDelivery bool) {
+	count := l.received + l.skipped
+	if withinDelivery { // which the peer may have counted already
+		count++
+	}
+	if ahead := f.number(flowCount, count) - count; int32(ahead) > 0 {
+		if l.skipped += ahead; !l.draining {
+			f.setFlag(flowEcho, true)
+		}
+	}
+}
+
+// outgoingFlow corrects the counts in a flow of go-amqp. c.mu is held.
+func (c *Conn) outgoingFlow(f *frame) {
+	if s := c.sessions[f.channel]; s != nil {
+		f.setNumber(flowNextOutgoing, s.window.used)
+	}
+	switch l := c.links[f.link(flowHandle)]; {
+	case l == nil || !f.has(flowHandle):
+	case l.receives:
+		l.draining = f.flag(flowDrain)
+		f.setNumber(flowCount, f.number(flowCount, 0)+l.skipped)
+	default:
+		l.stateCredit(f)
+	}
+}
