@@ -1,0 +1,106 @@
+//go:build interop
+
+package interop
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/require"
+)
+
+// requirePathIsVirtualHost sends by a URL with the path /shop, and finds the message under hostName
+// and not in the default virtual host.
+func requirePathIsVirtualHost(t *testing.T, b broker, url, hostName string) {
+	q := b.node(t, "queue", amqpjms.Queue.Named("orders"))
+	send := func(c service, text string) {
+		_, err := c.Send(patiently(t), amqpjms.Producer{Destination: q.destination, Mode: b.onlyMode}, amqpjms.NewText(text))
+		require.NoError(t, err)
+	}
+	send(dialService(t, url+"/shop", amqpjms.ClientOptions{}), "for the shop")
+	other := dialService(t, url, amqpjms.ClientOptions{})
+	send(other, "for the default")
+	other.mailbox(t, q.consumer()).expect(t, "for the default")
+	shop := dialService(t, url, amqpjms.ClientOptions{Conn: amqp.ConnOptions{HostName: hostName}})
+	shop.mailbox(t, q.consumer()).expect(t, "for the shop")
+}
+
+func TestClientVirtualHostAtRabbitMQ(t *testing.T) {
+	const definitions = `{
+		"vhosts": [{"name": "/"}, {"name": "shop"}],
+		"users": [{"name": "all", "password": "secret", "tags": []}, {"name": "clerk", "password": "secret", "tags": []}],
+		"permissions": [
+			{"user": "all", "vhost": "/", "configure": ".*", "read": ".*", "write": ".*"},
+			{"user": "all", "vhost": "shop", "configure": ".*", "read": ".*", "write": ".*"},
+			{"user": "clerk", "vhost": "shop", "configure": ".*", "read": ".*", "write": ".*"}],
+		"queues": [
+			{"name": "orders", "vhost": "/", "durable": true, "auto_delete": false, "arguments": {}},
+			{"name": "orders", "vhost": "shop", "durable": true, "auto_delete": false, "arguments": {}}]}`
+	t.Parallel()
+	dir := t.TempDir()
+	file := filepath.Join(dir, "definitions.json")
+	require.NoError(t, os.WriteFile(file, []byte(definitions), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "rabbitmq.conf"), []byte("load_definitions = "+file+"\n"), 0o600))
+	s := rabbitServer(t, func(ports ...string) *exec.Cmd {
+		cmd := exec.Command("./rabbitmq.sh", append([]string{dir}, ports...)...)
+		cmd.Env = append(os.Environ(), "PATH="+filepath.Join(cache(t), "rabbitmq", "bin")+string(os.PathListSeparator)+os.Getenv("PATH"))
+		return cmd
+	})
+	s.launch(t)
+	all, clerk := "amqp://all:secret@"+s.hostPort, "amqp://clerk:secret@"+s.hostPort
+	requirePathIsVirtualHost(t, installedRabbitMQ(), all, "vhost:shop")
+	for _, url := range []string{clerk + "/shop", clerk + "?amqp.vhost=vhost:shop", all + "/%2F"} {
+		require.False(t, dialService(t, url, amqpjms.ClientOptions{}).log.contains("default virtual host"), url)
+	}
+	require.True(t, dialService(t, all, amqpjms.ClientOptions{Conn: amqp.ConnOptions{HostName: "shop"}}).log.contains("default virtual host"))
+	for _, url := range []string{all + "/missing", clerk + "/%2F"} {
+		_, err := amqpjms.Dial(patiently(t), url, nil)
+		t.Log(err)
+		require.ErrorContains(t, err, "virtual host", url)
+	}
+	_, err := amqpjms.Dial(patiently(t), "amqps://"+s.hostPort, nil)
+	require.ErrorContains(t, err, "amqp instead of amqps")
+}
+
+// On its first port the broker takes an unknown name for its default virtual host, and on its second
+// it refuses one.
+func TestClientVirtualHostAtBrokerJ(t *testing.T) {
+	const configuration = `{
+		"name": "broker", "modelVersion": "9.0",
+		"authenticationproviders": [{"name": "anonymous", "type": "Anonymous"}],
+		"ports": [
+			{"name": "lenient", "port": %s, "type": "AMQP", "bindingAddress": "127.0.0.1", "authenticationProvider": "anonymous",
+				"virtualhostaliases": [{"name": "name", "type": "nameAlias"},
+					{"name": "rest", "type": "patternMatchingAlias", "pattern": ".*", "priority": 5000, "virtualHostNode": "default"}]},
+			{"name": "strict", "port": %s, "type": "AMQP", "bindingAddress": "127.0.0.1", "authenticationProvider": "anonymous",
+				"virtualhostaliases": [{"name": "name", "type": "nameAlias"}]}],
+		"virtualhostnodes": [
+			{"name": "default", "type": "Memory", "virtualHostInitialConfiguration": %[3]q},
+			{"name": "shop", "type": "Memory", "virtualHostInitialConfiguration": %[3]q}]}`
+	const host = `{"type": "Memory", "queues": [{"name": "orders"}]}`
+	t.Parallel()
+	dir, lenient, strict := t.TempDir(), strconv.Itoa(freePort(t)), strconv.Itoa(freePort(t))
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "interop"), 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "interop", "broker-j.json"), fmt.Appendf(nil, configuration, lenient, strict, host), 0o600))
+	cmd := java("EmbeddedBrokerJ", lenient)
+	classpath := &cmd.Args[slices.Index(cmd.Args, "-cp")+1]
+	*classpath = dir + string(os.PathListSeparator) + *classpath // before the usual configuration
+	_, err := cmd.StdinPipe()                                    // it runs until standard input closes
+	require.NoError(t, err)
+	startPeer(t, "EmbeddedBrokerJ", cmd).waitFor(t, "READY "+lenient, startLimit)
+
+	requirePathIsVirtualHost(t, brokerJ(), "amqp://127.0.0.1:"+lenient, "shop")
+	require.True(t, dialService(t, "amqp://127.0.0.1:"+strict+"/shop?jms.clientID=clerk", amqpjms.ClientOptions{}).Connected())
+	_, err = amqpjms.Dial(patiently(t), "amqp://127.0.0.1:"+strict+"/missing", nil)
+	t.Log(err)
+	require.ErrorContains(t, err, "missing")
+	_, err = amqpjms.Dial(patiently(t), "amqps://127.0.0.1:"+strict, nil)
+	require.ErrorContains(t, err, "amqp instead of amqps")
+}
