@@ -3,10 +3,13 @@
 package interop
 
 import (
+	"bytes"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -22,14 +25,24 @@ type faultProxy struct {
 // A proxied is one connection through a faultProxy.
 type proxied struct {
 	client, broker net.Conn
+	latency        time.Duration
 	silent         atomic.Bool
 }
 
 // proxyTaps see the bytes of a connection before they are passed on. Either may be nil.
 type proxyTaps struct{ toBroker, toClient func([]byte) }
 
+func withoutTaps() proxyTaps { return proxyTaps{} }
+
 // startFaultProxy runs a proxy until the test ends. It calls tap for each new connection.
 func startFaultProxy(t testing.TB, target string, tap func() proxyTaps) *faultProxy {
+	t.Helper()
+	return startSlowProxy(t, target, 0, tap)
+}
+
+// startSlowProxy is like startFaultProxy, and adds latency in each direction. It reads on while bytes
+// wait, so the latency does not limit throughput.
+func startSlowProxy(t testing.TB, target string, latency time.Duration, tap func() proxyTaps) *faultProxy {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -46,7 +59,7 @@ func startFaultProxy(t testing.TB, target string, tap func() proxyTaps) *faultPr
 				client.Close()
 				continue
 			}
-			c, taps := &proxied{client: client, broker: broker}, tap()
+			c, taps := &proxied{client: client, broker: broker, latency: latency}, tap()
 			p.mu.Lock()
 			p.open[c] = struct{}{}
 			p.mu.Unlock()
@@ -74,7 +87,12 @@ func startFaultProxy(t testing.TB, target string, tap func() proxyTaps) *faultPr
 	return p
 }
 
-func (c *proxied) relay(to, from net.Conn, tap func([]byte)) {
+func (c *proxied) relay(to io.Writer, from io.Reader, tap func([]byte)) {
+	if c.latency > 0 {
+		late := &lateWriter{to: to, latency: c.latency}
+		defer late.writing.Wait()
+		to = late
+	}
 	for b := make([]byte, 32<<10); ; {
 		n, err := from.Read(b)
 		if tap != nil {
@@ -113,4 +131,46 @@ func (p *faultProxy) idle() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.open) == 0
+}
+
+// A lateWriter passes on each write after a latency, in order. Write never blocks.
+type lateWriter struct {
+	to      io.Writer
+	latency time.Duration
+	writing sync.WaitGroup // the goroutine that runs while queue is not empty
+
+	mu    sync.Mutex
+	queue []lateWrite
+	err   error // of an earlier write
+}
+
+type lateWrite struct {
+	due  time.Time
+	data []byte
+}
+
+func (w *lateWriter) Write(b []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.err != nil {
+		return 0, w.err
+	}
+	w.queue = append(w.queue, lateWrite{time.Now().Add(w.latency), bytes.Clone(b)})
+	if len(w.queue) == 1 {
+		w.writing.Go(w.drain)
+	}
+	return len(b), nil
+}
+
+func (w *lateWriter) drain() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for len(w.queue) > 0 && w.err == nil {
+		next := w.queue[0]
+		w.mu.Unlock()
+		time.Sleep(time.Until(next.due))
+		_, err := w.to.Write(next.data)
+		w.mu.Lock()
+		w.queue, w.err = w.queue[1:], err
+	}
 }

@@ -1,0 +1,199 @@
+//go:build interop
+
+package interop
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/testsize"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// prefetchTime is how long tests let a consumer fill its window before they interrupt it.
+const prefetchTime = 50 * time.Millisecond
+
+// A quorum queue counts each return of a prefetched message, and gives it up after 20.
+func TestWindowCleanRestartsLoseNothing(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		inside   bool // a handler stops the consumer
+		firstRun int
+	}{
+		{"inside", true, 2},
+		{"outside", false, 2},
+		{"inside after a long run", true, 600},
+		{"outside after a long run", false, 600},
+	} {
+		onShapes(t, c.name, []int{0, 1, 30}, func(t *testing.T, s *site, handlers, groups int) {
+			j := s.jobs(t, groups)
+			j.add(c.firstRun + 300)
+			j.runAndStop(s.service(t), handlers, c.firstRun, 0, c.inside)
+			for range 24 {
+				j.runAndStop(s.service(t), handlers, 2, 10*time.Millisecond, c.inside)
+			}
+			s.service(t).start(t, j.consumer(), amqpjms.ConsumeOptions{Handlers: handlers}, j.handle)
+			j.audit()
+		}, installedRabbitMQ())
+	}
+}
+
+// runAndStop handles count jobs, and closes the service. The stop interrupts any further handlers.
+func (j *jobQueue) runAndStop(s service, handlers, count int, work time.Duration, inside bool) {
+	defer s.close(j.t)
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, stop := context.WithCancel(j.t.Context())
+	defer stop()
+	var begun, done atomic.Int64
+	running.Go(func() {
+		assert.NoError(j.t, s.Consume(ctx, j.consumer(), &amqpjms.ConsumeOptions{Handlers: handlers}, func(_ context.Context, v amqpjms.View) error {
+			if begun.Add(1) > int64(count) {
+				<-ctx.Done()
+				return ctx.Err()
+			}
+			time.Sleep(work)
+			if done.Add(1) == int64(count) && inside {
+				stop()
+			}
+			return j.handle(ctx, v)
+		}))
+	})
+	j.await(func() bool { return done.Load() == int64(count) })
+	if !inside {
+		time.Sleep(prefetchTime)
+	}
+}
+
+func TestWindowCrashGivesUpOnlyItsCause(t *testing.T) {
+	crasher := filepath.Join(t.TempDir(), "crasher")
+	out, err := exec.Command("go", "build", "-tags", "interop", "-o", crasher, "./crasher").CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	for _, poison := range []int{0, 100} {
+		onShapes(t, fmt.Sprint("poison=", poison), []int{0, 1, 30}, func(t *testing.T, s *site, handlers, groups int) {
+			j := s.jobs(t, groups)
+			j.add(201)
+			// Artemis counts only some lost connections, so it can take many more starts than its limit.
+			for starts := 0; !j.finished(); starts++ {
+				require.Less(t, starts, 300, "starts of the service")
+				j.runUntilCrash(exec.Command(crasher, "-url", s.broker.urlAt("amqp", s.hostPort),
+					"-queue", j.destination.Name, "-handlers", strconv.Itoa(handlers), "-poison", strconv.Itoa(poison)))
+			}
+			j.audit(poison)
+		}, installedRabbitMQ(), installedArtemis(), installedBrokerJ())
+	}
+}
+
+// runUntilCrash runs the crasher until it meets the poison message or no job is left.
+func (j *jobQueue) runUntilCrash(cmd *exec.Cmd) {
+	r, w := io.Pipe()
+	var reading sync.WaitGroup
+	defer reading.Wait()
+	defer w.Close()
+	reading.Go(func() {
+		for lines := bufio.NewScanner(r); lines.Scan(); {
+			j.record(&j.handled, lines.Text())
+		}
+	})
+	cmd.Stdout = w
+	p := startPeer(j.t, "crasher", cmd)
+	j.await(func() bool {
+		select {
+		case <-p.exited:
+			return true
+		default:
+			return false
+		}
+	})
+	require.NoError(j.t, p.kill())
+	if !j.finished() {
+		require.EqualError(j.t, p.err, "exit status 3")
+	}
+	p.done = true
+}
+
+func TestWindowSharesSlowJobs(t *testing.T) {
+	on(t, func(t *testing.T, s *site) {
+		j := s.jobs(t, 0)
+		j.add(24)
+		var replicas []*mailbox
+		for _, replica := range []service{s.service(t), s.service(t), s.service(t)} {
+			replicas = append(replicas, replica.start(t, j.consumer(), amqpjms.ConsumeOptions{}, func(ctx context.Context, v amqpjms.View) error {
+				time.Sleep(time.Duration(testsize.Pick(400, 1000)) * time.Millisecond)
+				return j.handle(ctx, v)
+			}).attached(t, 1))
+			time.Sleep(prefetchTime)
+		}
+		j.audit()
+		var shares []int
+		for _, replica := range replicas {
+			replica.stop()
+			shares = append(shares, len(replica.views))
+		}
+		assert.GreaterOrEqual(t, slices.Min(shares), 5, "the replicas handled %v jobs, want about 8 each", shares)
+	}, installed()...)
+}
+
+// What is held is what the broker has sent, less what was handled. The two brokers here keep large
+// messages on disk.
+func TestWindowLimitsBytes(t *testing.T) {
+	const size, limit = 5_000_000, 100_000_000
+	run := func(name string, watch time.Duration, result error) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			on(t, func(t *testing.T, s *site) {
+				q, producer := s.node(t, "large"), s.service(t)
+				m := &amqpjms.Message{Body: amqpjms.BytesBody(make([]byte, size)), GroupID: amqpjms.Some("one")}
+				for range testsize.Pick(32, 300) {
+					producer.send(t, q.producer(), m)
+				}
+				var held atomic.Int64
+				proxy := startFaultProxy(t, s.hostPort, func() proxyTaps {
+					return proxyTaps{toClient: func(b []byte) { held.Add(int64(len(b))) }}
+				})
+				consumer := dialService(t, s.broker.urlAt("amqp", proxy.hostPort), amqpjms.ClientOptions{})
+				consumer.start(t, q.consumer(), amqpjms.ConsumeOptions{}, func(context.Context, amqpjms.View) error {
+					if result == nil {
+						time.Sleep(time.Second)
+						held.Add(-size)
+					}
+					return result
+				}).next(t)
+				assert.Never(t, func() bool { return held.Load() > limit }, watch, 10*time.Millisecond, "more than %d bytes are held", limit)
+			}, installedArtemis(), installedRabbitMQ())
+		})
+	}
+	run("slow handler", 4*time.Second, nil)
+	run("stuck group", 8*time.Second, errors.New("stuck"))
+}
+
+func TestWindowOvertakesStuckGroup(t *testing.T) {
+	onShapes(t, "stuck", []int{1}, func(t *testing.T, s *site, handlers, groups int) {
+		j := s.jobs(t, groups)
+		j.add(200)
+		j.groups = 1000 // each further job has a group of its own
+		j.add(5)
+		var others atomic.Int32
+		s.service(t).start(t, j.consumer(), amqpjms.ConsumeOptions{Handlers: handlers}, func(_ context.Context, v amqpjms.View) error {
+			if must(v.GroupID()).Or("") == "0" {
+				return errors.New("stuck")
+			}
+			others.Add(1)
+			return nil
+		}).next(t)
+		assert.Eventually(t, func() bool { return others.Load() == 5 }, 10*time.Second, 10*time.Millisecond, "other groups did not overtake")
+	}, installed()...)
+}
