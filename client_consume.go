@@ -209,7 +209,10 @@ func (s *consumption) run(ctx context.Context, link workSource, handle func(cont
 	defer s.stop(nil)
 	s.workers.Logger = s.conn.client.log
 	peer := &s.conn.peer
-	s.window.Attached(window.Link{RoundTrip: s.conn.roundTrip, Reorders: peer.reordersReturned(), CountsReleases: peer.countsReleases()})
+	s.window.Attached(window.Link{
+		RoundTrip: s.conn.roundTrip, Reorders: peer.reordersReturned(),
+		HidesReleases: !peer.marksReleases(), CountsReleases: peer.countsReleases(),
+	})
 	r := newWorkRun(s.workers, s, link, s.window)
 	r.givesUp = true
 	r.handle = func(ctx context.Context, v View) (Outcome, error) {

@@ -46,8 +46,11 @@ func (g *rig) consumer() amqpjms.ConsumerStatus {
 	return g.Status().Consumers[0]
 }
 
-// counted returns a message with one more delivery.
-func counted(encoded []byte, _ bool) []byte {
+// counted returns a message with one more delivery, unless it was released.
+func counted(encoded []byte, failed bool) []byte {
+	if !failed {
+		return encoded
+	}
 	m := new(amqp.Message)
 	must(m, m.UnmarshalBinary(encoded))
 	m.Header = &amqp.MessageHeader{DeliveryCount: cmp.Or(m.Header, &amqp.MessageHeader{}).DeliveryCount + 1}

@@ -46,6 +46,7 @@ type Window struct {
 	past      int // how many waiting messages may be read past
 	fruitless int // arrivals since the last success
 
+	doubtful int // arrivals to come that may have been delivered before without showing it
 	returned int // arrivals in a row that were delivered before, from the first with a group
 	carried  int // the size at the end of the last link
 	shuffled int // new messages to come until the broker's order is trusted again
@@ -57,6 +58,10 @@ type Link struct {
 
 	// Reorders is set if the broker puts a returned message behind those that returned before.
 	Reorders bool
+
+	// HidesReleases is set if a released message looks like a new one. Any message of a link's first
+	// full window may then be a returned one.
+	HidesReleases bool
 
 	// CountsReleases is set if even a clean stop uses up a delivery of each held message.
 	CountsReleases bool
@@ -111,6 +116,8 @@ func (w *Window) Size(l Load) int {
 		size = 1 + past
 	case w.last.Delivery == 0:
 		size = max(size, w.carried)
+	case w.returned > 0 && w.link.HidesReleases:
+		size = w.most
 	case w.returned > 0: // in growing steps, as the last one takes new messages too
 		size = max(size, l.Held+(w.returned+1)/2)
 	}
@@ -135,8 +142,12 @@ func (w *Window) EndCare() { w.careful = false }
 
 // Attached notes a new link.
 func (w *Window) Attached(l Link) {
-	if !w.fixed {
-		w.link, w.last, w.returned = l, Arrival{}, 0
+	if w.fixed {
+		return
+	}
+	w.link, w.last, w.returned, w.doubtful = l, Arrival{}, 0, 0
+	if l.HidesReleases {
+		w.doubtful = w.most
 	}
 }
 
@@ -165,8 +176,9 @@ func (w *Window) Arrived(a Arrival) {
 	w.last, w.size = a, average(w.size, a.Bytes)
 	w.careful = w.careful && a.Delivery >= suspect
 	w.fruitless = min(w.fruitless+1, w.most)
+	w.doubtful = max(w.doubtful-1, 0)
 	switch {
-	case a.Delivery == 1:
+	case a.Delivery == 1 && w.doubtful == 0:
 		w.returned, w.shuffled = 0, max(w.shuffled-1, 0)
 	case w.link.Reorders && (a.Grouped || w.returned > 0):
 		w.returned = min(w.returned+1, 2*w.most)
