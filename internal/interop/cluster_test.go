@@ -24,6 +24,7 @@ type cluster struct {
 
 	announces      bool // the first server tells clients the address of the second
 	separateStores bool // the messages of a dead server wait for its return
+	keepsGroups    bool // a server never passes on a stored message that has a group
 }
 
 func (c cluster) url(i int) string { return c.urlAt("amqp", c.servers[i].hostPort) }
@@ -98,7 +99,7 @@ func startArtemisCluster(t *testing.T) cluster {
 	a, b := strconv.Itoa(freePort(t)), strconv.Itoa(freePort(t))
 	servers := launchAll(t, artemisAs("MEMBER", a, b, t.TempDir()), artemisAs("MEMBER", b, a, t.TempDir()))
 	awaitJoined(t, servers...)
-	return cluster{broker: installedArtemis(), servers: servers, separateStores: true}
+	return cluster{broker: installedArtemis(), servers: servers, separateStores: true, keepsGroups: true}
 }
 
 // startClassicNetwork starts two brokers with schedulers, and one duplex connector between them.
@@ -116,7 +117,7 @@ func startRabbitCluster(t *testing.T) cluster {
 	erlang := func(args ...string) *exec.Cmd {
 		return rabbitCommand(t, append([]string{
 			"LANG=C.UTF-8", "ERL_EPMD_ADDRESS=127.0.0.1", "ERL_EPMD_PORT=" + epmd,
-			"ERL_FLAGS=-kernel inet_dist_use_interface {127,0,0,1}",
+			"RABBITMQ_CTL_ERL_ARGS=-kernel inet_dist_use_interface {127,0,0,1}",
 		}, args...)...)
 	}
 	startPeer(t, "epmd", erlang("epmd"))

@@ -61,13 +61,14 @@ type ledgerRun struct {
 	*book
 	t           *testing.T
 	cluster     cluster
-	server      *server // the one that the Clients use
+	server      *server // the first, where Clients begin
 	queue, dead node
 	declared    time.Time
 	log         *slog.Logger
 
 	producer ledgerClient
 	consumer *ledgerConsumer
+	replicas []*ledgerConsumer // at other servers
 	senders  sync.WaitGroup
 	sends    atomic.Int64 // that have returned
 }
@@ -239,19 +240,28 @@ func (r *ledgerRun) send(n serial) {
 // finish reads the dead letters without a Client, waits until no message is missing, and closes.
 func (r *ledgerRun) finish() {
 	r.close(r.producer)
-	dead, err := r.cluster.connect(r.t, r.server.hostPort).tryOpen(r.t, r.dead, amqp.ReceiverOptions{Credit: 500})
-	require.NoError(r.t, err)
+	consumers := append([]*ledgerConsumer{r.consumer}, r.replicas...)
+	var readers []*receiver
+	for _, c := range consumers {
+		dead, err := r.cluster.connect(r.t, c.Status().Address).tryOpen(r.t, r.dead, amqp.ReceiverOptions{Credit: 500})
+		require.NoError(r.t, err)
+		readers = append(readers, dead)
+	}
 	r.await("the missing messages", func() bool {
-		for m := dead.Prefetched(); m != nil; m = dead.Prefetched() {
-			letter := dead.received(r.t, m)
-			n, err := serialOf(letter.view)
-			require.NoError(r.t, err)
-			r.died(n)
-			dead.accept(r.t, letter)
+		for _, dead := range readers {
+			for m := dead.Prefetched(); m != nil; m = dead.Prefetched() {
+				letter := dead.received(r.t, m)
+				n, err := serialOf(letter.view)
+				require.NoError(r.t, err)
+				r.died(n)
+				dead.accept(r.t, letter)
+			}
 		}
 		return r.count(bookEntry.missing) == 0
 	})
-	r.close(r.consumer.ledgerClient)
+	for _, c := range consumers {
+		r.close(c.ledgerClient)
+	}
 }
 
 // A ledgerFault breaks something. It calls traffic, which starts a batch and returns halfway through.
@@ -275,19 +285,21 @@ func (r *ledgerRun) restartBroker(traffic func()) {
 	r.server.restart(r.t)
 }
 
-// failOver kills the broker that the Clients use, and waits until both have moved to another. It
+// failOver kills the first broker, and waits until both Clients have moved to another. It
 // starts the broker again only if no other has its messages.
 func (r *ledgerRun) failOver(traffic func()) {
 	time.Sleep(quorumQueueSaved - time.Since(r.declared))
 	traffic()
-	dead := r.cluster.serverAt(r.producer.Status().Address)
-	dead.kill(r.t)
+	r.server.kill(r.t)
 	for _, c := range []ledgerClient{r.producer, r.consumer.ledgerClient} {
-		awaitMove(r.t, c.Client, dead)
+		awaitMove(r.t, c.Client, r.server)
 	}
-	r.server = r.cluster.serverAt(r.consumer.Status().Address)
 	if r.cluster.separateStores {
-		dead.restart(r.t)
+		r.server.restart(r.t)
+	}
+	if r.cluster.keepsGroups { // the first server needs a consumer of its own again
+		r.replicas = append(r.replicas, r.consumer)
+		r.startConsumer()
 	}
 }
 
