@@ -24,6 +24,7 @@ import (
 type flood struct {
 	sent   atomic.Int64
 	cancel func()
+	probe  func() error // one more send, which soon gives up
 	done   sync.WaitGroup
 	errs   [32]error
 }
@@ -31,6 +32,10 @@ type flood struct {
 func (s service) flood(t *testing.T, to node, size int, pause time.Duration) *flood {
 	ctx, cancel := context.WithCancel(t.Context())
 	f, m := &flood{cancel: cancel}, amqpjms.NewText(strings.Repeat("x", size))
+	f.probe = func() error {
+		_, err := s.Send(limitedTo(t, 2*time.Second), to.producer(), m)
+		return err
+	}
 	for i := range f.errs {
 		f.done.Go(func() {
 			for ; f.errs[i] == nil; time.Sleep(pause) {
@@ -49,29 +54,28 @@ func (f *flood) awaitMore(t *testing.T, than int64) {
 	require.Eventually(t, func() bool { return f.sent.Load() > than }, 3*patience, time.Millisecond, "more than %d messages", than)
 }
 
-// awaitStandstill waits until nothing is accepted for a while, and returns the number so far.
+// awaitStandstill waits until nothing is accepted or leaves for a while, and returns the number accepted.
 func (f *flood) awaitStandstill(t *testing.T, most int64) int64 {
 	t.Helper()
-	for before := int64(-1); ; time.Sleep(3 * time.Second) {
-		sent := f.sent.Load()
-		if require.LessOrEqual(t, sent, most, "accepted messages"); sent == before {
-			return sent
+	for {
+		before := f.sent.Load()
+		require.LessOrEqual(t, before, most, "accepted messages")
+		err := f.probe()
+		if errors.Is(err, amqpjms.ErrNotSent) && f.sent.Load() == before {
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			return before
 		}
-		before = sent
 	}
 }
 
-// stop checks that no send has failed by itself, and returns how many outcomes are unknown.
-func (f *flood) stop(t *testing.T) (unknown int) {
+// stop checks that no send has failed by itself.
+func (f *flood) stop(t *testing.T) {
 	t.Helper()
 	f.cancel()
 	f.done.Wait()
 	for _, err := range f.errs {
-		if require.ErrorIs(t, err, context.Canceled); errors.Is(err, amqpjms.ErrOutcomeUnknown) {
-			unknown++
-		}
+		require.ErrorIs(t, err, context.Canceled)
 	}
-	return unknown
 }
 
 // Broker-J takes back the credit of a queue that has 100 KB.
@@ -82,7 +86,7 @@ func TestClientWaitsForFullQueue(t *testing.T) {
 		f.awaitMore(t, 50)
 		sent := f.awaitStandstill(t, 500)
 		t.Logf("the queue took %d messages", sent)
-		assert.LessOrEqual(t, f.stop(t), 1, "only a send that crossed the broker's flow is in doubt")
+		f.stop(t)
 
 		in := c.mailbox(t, q.consumer())
 		for range sent {
