@@ -1,13 +1,16 @@
 package amqpjms
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"mime"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/Azure/go-amqp"
 	"github.com/google/uuid"
@@ -546,9 +549,11 @@ func JavaObjectBody(object JavaObject) Body {
 }
 
 // MapBody returns the body of a MapMessage with a copy of m. Values have JMS's types: nil, bool,
-// int8, int16, int32, int64, float32, float64, string or []byte. Other types, an empty key and
-// invalid UTF-8 are errors, of type *[ValueError].
+// int8, int16, int32, int64, float32, float64, string or []byte. An int becomes an int64, and a named
+// type such as "type Region string" its underlying type. Other types, time.Duration among them, an empty
+// key and invalid UTF-8 are errors, of type *[ValueError].
 func MapBody(m map[string]any) (Body, error) {
+	own := make(map[string]any, len(m))
 	for _, name := range slices.Sorted(maps.Keys(m)) {
 		if name == "" {
 			return Body{}, &ValueError{What: "key of a map", Value: quote(name), Err: errors.New("empty")} // [jms MapMessage]
@@ -556,13 +561,11 @@ func MapBody(m map[string]any) (Body, error) {
 		if err := concealed(checkText("key of a map", name)); err != nil {
 			return Body{}, err
 		}
-		if err := checkBodyValue("value of a map", m[name]); err != nil {
+		v, _ := asJMS(m[name])
+		if err := checkBodyValue("value of a map", v); err != nil {
 			return Body{}, err
 		}
-	}
-	own := maps.Clone(m)
-	if own == nil {
-		own = map[string]any{}
+		own[name] = v
 	}
 	return Body{Annotation: int8(MapMessage), Value: own}, nil
 }
@@ -570,12 +573,14 @@ func MapBody(m map[string]any) (Body, error) {
 // StreamBody returns the body of a StreamMessage with a copy of values, which have the types of
 // [MapBody].
 func StreamBody(values []any) (Body, error) {
+	own := make([]any, len(values))
 	for i, v := range values {
-		if err := checkBodyValue("value "+strconv.Itoa(i)+" of a stream", v); err != nil {
+		own[i], _ = asJMS(v)
+		if err := checkBodyValue("value "+strconv.Itoa(i)+" of a stream", own[i]); err != nil {
 			return Body{}, err
 		}
 	}
-	return Body{Annotation: int8(StreamMessage), Sequences: [][]any{notNil(slices.Clone(values))}}, nil
+	return Body{Annotation: int8(StreamMessage), Sequences: [][]any{own}}, nil
 }
 
 // ObjectBody returns the body of an ObjectMessage with an AMQP value (JMS_AMQP_TYPED_ENCODING), or
@@ -671,6 +676,36 @@ func checkBodyValue(what string, v any) error {
 		return nil
 	}
 	return concealed(checkJMS(what, v, bodyTypes))
+}
+
+// asJMS converts an int to an int64, and a value of a named type to the JMS type that underlies it. It
+// returns other values as they are.
+func asJMS(v any) (_ any, converted bool) {
+	switch v.(type) {
+	case string, bool, int8, int16, int32, int64, float32, float64:
+		return v, false
+	case time.Duration, json.Number, amqp.Symbol: // would lose their unit or meaning
+		return v, false
+	}
+	switch r := reflect.ValueOf(v); r.Kind() {
+	case reflect.String:
+		return r.String(), true
+	case reflect.Bool:
+		return r.Bool(), true
+	case reflect.Int8:
+		return int8(r.Int()), true
+	case reflect.Int16:
+		return int16(r.Int()), true
+	case reflect.Int32:
+		return int32(r.Int()), true
+	case reflect.Int, reflect.Int64:
+		return r.Int(), true
+	case reflect.Float32:
+		return float32(r.Float()), true
+	case reflect.Float64:
+		return r.Float(), true
+	}
+	return v, false
 }
 
 func checkJMS(what string, v any, types string) error {

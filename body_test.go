@@ -543,8 +543,8 @@ func TestMakeBodies(t *testing.T) {
 	}{
 		{"a text", func() (Body, error) { return TextBody("a\xff") }, `text (not shown): not valid UTF-8`},
 		{"a text", func() (Body, error) { return TextDataBody("a\xff") }, `text (not shown): not valid UTF-8`},
-		{"a map", func() (Body, error) { return MapBody(map[string]any{"a": 1}) },
-			`value of a map of type int: want []byte, bool, int8, int16, int32, int64, float32, float64, string or nil`},
+		{"a map", func() (Body, error) { return MapBody(map[string]any{"a": time.Second}) },
+			`value of a map of type time.Duration: want []byte, bool, int8, int16, int32, int64, float32, float64, string or nil`},
 		{"a map", func() (Body, error) { return MapBody(map[string]any{"": nil}) }, `key of a map "": empty`},
 		{"a map", func() (Body, error) { return MapBody(map[string]any{"\xff": nil}) }, `key of a map (not shown): not valid UTF-8`},
 		{"a map", func() (Body, error) { return MapBody(map[string]any{"a": "\xff"}) }, `value of a map (not shown): not valid UTF-8`},

@@ -245,21 +245,39 @@ func (c *checker) misplaced() {
 			c.add("property "+quote(name), whoJMS, "ignored: it is a message annotation")
 		}
 	}
-	for _, name := range []string{"_AMQ_SCHED_DELIVERY", "ScheduledEnqueueTimeUtc", "x-delay", "JMSDeliveryTime", propertyScheduledDelay, "AMQ_SCHEDULED_CRON", "AMQ_SCHEDULED_PERIOD", "AMQ_SCHEDULED_REPEAT"} {
-		in := ""
-		if v, _ := c.m.find(c.m.ApplicationProperties, wire.String, name, false); v != nil && name != propertyScheduledDelay { // the application's; see delays
-			in = "property " + quote(name)
-		} else if v, _ := c.m.Annotation(name); v != nil {
-			in = "annotation " + name
-		} else {
-			continue
+	c.schedules()
+	for _, name := range []string{"ScheduledEnqueueTimeUtc", "x-delay", "JMSDeliveryTime", "AMQ_SCHEDULED_REPEAT"} {
+		property, _ := c.m.find(c.m.ApplicationProperties, wire.String, name, false)
+		if annotation, _ := c.m.Annotation(name); property != nil || annotation != nil {
+			s := schedule{name, property != nil}
+			// live: other brokers' delays: Go to Go
+			c.each(s.place(), notADelay, func(p *Peer) bool { return !p.servesSchedule(s) })
 		}
-		scheduledByActiveMQ := strings.HasPrefix(name, "AMQ_") && strings.HasPrefix(in, "property")
+	}
+}
+
+const notADelay = "not a delay: the message is delivered at once"
+
+// schedules reports the schedules of a message that nothing in it would hold back.
+func (c *checker) schedules() {
+	created, _ := c.timestamp()
+	pending := c.m.schedules(created)
+	delay, _ := c.m.delays(true, false) // malformed sections are reported elsewhere
+	for _, s := range pending {
 		// live: other brokers' delays: Go to Go, delivery delay by AMQ_SCHEDULED annotations: Go to Go
-		c.each(in, "not a delay: the message is delivered at once", func(p *Peer) bool {
-			return !(scheduledByActiveMQ && p.Product == productActiveMQ)
+		c.each(s.place(), notADelay, func(p *Peer) bool {
+			delayed := delay.form.written() && p.Delay == delay.form || p.servesForm(delay.form)
+			return !delayed && !slices.ContainsFunc(pending, p.servesSchedule)
 		})
 	}
+}
+
+// place returns the In of a Problem.
+func (s schedule) place() string {
+	if s.property {
+		return "property " + quote(s.name)
+	}
+	return "annotation " + s.name
 }
 
 // keys are the keys of a map, with whether the duplicate is already reported.
@@ -343,7 +361,7 @@ func (c *checker) delays() {
 		n, t := v.number(), v.Type()
 		if form != DelayProperty {
 			// live: delivery delay by x-opt-delivery-delay: Go to Go
-			c.each(in, "not a delay: the message is delivered at once", func(p *Peer) bool { return p.ignores(form) })
+			c.each(in, notADelay, func(p *Peer) bool { return p.ignores(form) })
 		}
 		switch form {
 		case DelayAbsolute:
@@ -413,7 +431,7 @@ func (p *Peer) ignores(form DelayForm) bool {
 	case p.Delay == DelayUnset || p.Delay == form:
 		return false
 	case form == DelayRelative && p.Delay == DelayAbsolute:
-		return p.Product == productBrokerJ
+		return p.servesForm(DelayAbsolute) && !p.servesForm(form)
 	case form == DelayAbsolute && (p.Delay == DelayEnqueueTime || p.Delay == DelayRelative):
 		return false // used by the first's JMS client, and by a Forwarder to the second
 	case form == DelayRelative || form == DelayAbsolute:

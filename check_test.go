@@ -349,7 +349,10 @@ func TestCheck(t *testing.T) {
 			"annotation x-opt-delivery-time: Qpid JMS: decimal32 converted to long, losing precision",
 			"message-annotations: go-amqp: decimal32: ends the link",
 		}},
-		{"delay property of the application", Artemis(), header + `00 53 74 c1 18 02 a1 13 "AMQ_SCHEDULED_DELAY" 55 05` + body, nil},
+		{"Classic's delay at Artemis", Artemis(), header + `00 53 74 c1 18 02 a1 13 "AMQ_SCHEDULED_DELAY" 55 05` + body, []string{
+			`property "AMQ_SCHEDULED_DELAY": ActiveMQ Artemis: not a delay: the message is delivered at once`}},
+		{"Classic's delay of 0", Artemis(), header + `00 53 74 c1 18 02 a1 13 "AMQ_SCHEDULED_DELAY" 55 00` + body, nil},
+		{"schedule beside a served delay", Artemis(), header + `00 53 72 c1 30 04 a3 13 "x-opt-delivery-time" 55 05 a3 13 "x-opt-delivery-cron" a1 01 "*"` + body, nil},
 		{"truncated properties", Artemis(), header + `00 53 73 c0 02 01 a1` + body, []string{
 			"message-id: AMQP 1.0: message-id at byte 14: unexpected EOF",
 			"body: AMQP 1.0: content-encoding at byte 14: unexpected EOF",

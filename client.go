@@ -52,7 +52,8 @@ type ClientOptions struct {
 	Correlation Correlation
 
 	// AssumeScheduler skips the test of ActiveMQ Classic's scheduler before the first delayed message.
-	// The test needs the permission to use a temporary queue.
+	// The test needs the permission to use a temporary queue. It also silences the warnings about delays
+	// that a broker serves only if it is configured to, as Broker-J does for topics.
 	AssumeScheduler bool
 
 	Logger *slog.Logger // if nil, slog.Default()
@@ -67,6 +68,8 @@ type Client struct {
 	requests sync.Map  // has a key for each ID that a Request waits for
 	buffers  sync.Pool // of *[]byte, for encoding
 	sends    sendCounts
+
+	warnedOfUnit sync.Once // see warnOfUnit
 
 	// Only the goroutine that connects uses these: that of Dial, and then maintain.
 	endpoints  []endpoint.Endpoint // those of the URLs, and then the backups that a broker has named

@@ -166,7 +166,7 @@ func (o *ConsumeOptions) link(from Consumer, n int) (Link, *amqp.ReceiverOptions
 	for _, p := range problems {
 		err = errors.Join(err, invalid("consumer", from.Destination.String(), p.String()))
 	}
-	if from.Peer.Product == "" && from.Durable { // as in newReceiver; here the transport keeps the subscription
+	if !from.Peer.hasProduct() && from.Durable { // as in newReceiver; here the transport keeps the subscription
 		options.RequestedSenderSettleMode = amqp.SenderSettleModeUnsettled.Ptr()
 	}
 	if err == nil && o.Link != nil {

@@ -44,6 +44,7 @@ type connection struct {
 	amqp      *amqp.Conn
 	transport *transport.Conn
 	peer      Peer
+	broker    Peer          // as detected, even if ClientOptions.Peer differs; peer for an unknown product
 	probes    bool          // delays need a test of the scheduler
 	sessions  chan struct{} // has an element for each session; one too many ends the connection
 	receiving chan struct{} // likewise for receivers, which leave a session for sending
@@ -54,6 +55,8 @@ type connection struct {
 	flushing  sync.WaitGroup // those that close waits for before it closes
 	replies   lazy[*replyQueue]
 	scheduler lazy[bool]
+
+	warnedOfForm, warnedOfTopic sync.Once // see warnOfDelay
 
 	oldSessions, oldSubscriptions pace.Cooldown
 	requesters                    pace.Breaker[Destination] // by their temporary destinations

@@ -3,26 +3,71 @@ package amqpjms
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 )
 
 // checkDelay returns an error if an encoded message has a delay that the peer would ignore (AMQ-8320).
 func (k *connection) checkDelay(ctx context.Context, encoded []byte) error {
-	if !k.probes {
+	if !k.probes || !isDelayed(encoded) {
 		return nil
 	}
+	return k.checkScheduler(ctx)
+}
+
+// isDelayed reports whether a message that the Client has encoded is not due yet.
+func isDelayed(encoded []byte) bool {
+	var m RawMessage
+	if m.Parse(encoded) != nil {
+		return false
+	}
+	now := time.Now()
+	delay, err := m.DelayRequest(now)
+	return err != nil || !delay.Due(now) // Classic converts a delay of the wrong type
+}
+
+// checkSchedules returns an error if an encoded message has schedules, and the broker serves none of them.
+func (k *connection) checkSchedules(ctx context.Context, encoded []byte) error {
 	var m RawMessage
 	if err := m.Parse(encoded); err != nil {
 		return err
 	}
-	// A delay of the wrong type counts too, as Classic converts it.
-	now := time.Now()
-	delay, err := m.DelayRequest(now)
-	if err == nil && delay.Due(now) {
-		return nil
+	switch pending := m.schedules(time.Now().UnixMilli()); {
+	case len(pending) == 0 || !k.broker.hasTestedDelays():
+	case !slices.ContainsFunc(pending, k.broker.servesSchedule):
+		why := k.broker.Product + " would ignore it and deliver at once"
+		if k.peer.Delay.written() {
+			why += ": use Producer.DeliveryDelay"
+		}
+		return &ValueError{What: pending[0].section(), Value: quote(pending[0].name), Err: ErrUnsupported.because(why)}
+	case k.probes:
+		return k.checkScheduler(ctx)
 	}
+	return nil
+}
+
+// warnOfDelay logs a delay that the broker does not serve by default. It is not refused, because a
+// setting or a plugin that the Client cannot see may serve it.
+func (k *connection) warnOfDelay(to Destination, form DelayForm) {
+	switch {
+	case k.client.options.AssumeScheduler:
+	case k.broker.hasTestedDelays() && !k.broker.servesForm(form):
+		k.warnedOfForm.Do(func() {
+			k.client.log.Warn("amqpjms: the broker ignores this form of delay and delivers at once: leave ClientOptions.Peer unset, "+
+				"or set ClientOptions.AssumeScheduler if a plugin serves it", "address", k.address, "product", k.broker.Product, "form", form.String())
+		})
+	case k.broker.dropsDelayed(to):
+		k.warnedOfTopic.Do(func() {
+			k.client.log.Warn("amqpjms: Broker-J discards delayed messages to a topic unless its context variable queue.holdOnPublishEnabled is true: "+
+				"set that, and then ClientOptions.AssumeScheduler", "address", k.address, "destination", quoteDestination(to))
+		})
+	}
+}
+
+// checkScheduler returns an error unless ActiveMQ Classic runs its scheduler.
+func (k *connection) checkScheduler(ctx context.Context) error {
 	refuse := func(why error) error {
-		return &ValueError{What: "delivery delay", Value: "at " + productActiveMQ, Err: why}
+		return &ValueError{What: "delivery delay", Value: "at " + k.broker.Product, Err: why}
 	}
 	switch runs, err := k.scheduler.get(ctx, k, k.probeScheduler); {
 	case ctx.Err() != nil:

@@ -207,7 +207,7 @@ func (c *Client) enter(ctx context.Context, e endpoint.Endpoint) (*connection, e
 	}
 	name := cmp.Or(e.VirtualHost, e.HostName)
 	k, answer, err := c.open(ctx, e, cmp.Or(name, e.Alias, e.Host))
-	if err == nil && answer.peer.isRabbitMQ() && name != "" && !strings.HasPrefix(name, rabbitPrefix) {
+	if err == nil && answer.peer.prefixesVirtualHosts() && name != "" && !strings.HasPrefix(name, rabbitPrefix) {
 		c.log.Warn(`amqpjms: RabbitMQ uses its default virtual host, as the host name does not start with "vhost:"; name a virtual host in the URL's path`,
 			"address", k.address, "hostname", name)
 	}
@@ -223,15 +223,15 @@ func (c *Client) enterByPath(ctx context.Context, e endpoint.Endpoint) (*connect
 		guess = last.peer
 	}
 	var failure error
-	for _, prefixed := range []bool{guess.isRabbitMQ(), !guess.isRabbitMQ()} {
+	for _, prefixed := range []bool{guess.prefixesVirtualHosts(), !guess.prefixesVirtualHosts()} {
 		name := e.VirtualHost
 		if prefixed {
 			name = rabbitPrefix + name
 		}
 		k, answer, err := c.open(ctx, e, name)
-		identified := err == nil || answer.peer.Product != ""
+		identified := err == nil || answer.peer.hasProduct()
 		switch {
-		case !answer.asked, identified && answer.peer.isRabbitMQ() == prefixed:
+		case !answer.asked, identified && answer.peer.prefixesVirtualHosts() == prefixed:
 			return k, err
 		case err == nil:
 			k.close()
@@ -353,7 +353,10 @@ func newConnection(c *Client, e endpoint.Endpoint, conn *amqp.Conn, t *transport
 		peer = ServiceBus()
 	}
 	k := &connection{client: c, address: e.Address(), amqp: conn, transport: t, peer: cmp.Or(c.options.Peer, peer), senders: map[Destination]*sender{}}
-	k.probes = cmp.Or(peer.Product, k.peer.Product) == productActiveMQ && !c.options.AssumeScheduler
+	if k.broker = peer; !peer.hasProduct() {
+		k.broker = k.peer
+	}
+	k.probes = k.broker.hidesScheduler() && !c.options.AssumeScheduler
 	k.sessions = make(chan struct{}, min(t.Peer().Sessions, int(cmp.Or(c.options.Conn.MaxSessions, math.MaxUint16))))
 	k.receiving = make(chan struct{}, max(cap(k.sessions)-1, 1))
 	k.ctx, k.cancel = context.WithCancel(context.Background())

@@ -51,7 +51,7 @@ func (c *Client) Request(ctx context.Context, p Producer, m *Message) (View, err
 		}
 		reply, forget = q.expect(ids...)
 		request.ReplyTo = q.destination
-		dst, _, err = k.encode(dst, p, &request, now)
+		dst, _, err = k.encode(ctx, dst, p, &request, now)
 		return dst, err
 	})
 	if err != nil {

@@ -12,15 +12,17 @@ import (
 
 // Send sends m, and returns nil only when the broker has it, or has dropped it for a topic without
 // subscribers. Until ctx ends it waits for a connection, and for a broker that blocks its senders. It
-// never repeats a transfer. m does not change, and a property of type int is sent as a long.
+// never repeats a transfer. m does not change. Properties of type int or of named types are converted
+// as by [MapBody].
 //
 // An error matches either [ErrNotSent] or [ErrOutcomeUnknown]. With the latter the message may have
 // arrived, or arrive much later, and Send returns its Stamp too. A refusal ([ErrNotAccepted]) can be
 // either: on RabbitMQ, one full queue of a topic refuses a message that the others take. A delay that
-// the broker would ignore is an error that matches [ErrUnsupported].
+// the broker would ignore is an error that matches [ErrUnsupported], also in a broker's own spelling
+// such as AMQ_SCHEDULED_CRON.
 func (c *Client) Send(ctx context.Context, p Producer, m *Message) (Stamp, error) {
 	var s Stamp
-	err := c.publish(ctx, p.Destination, messageEncoder(p, m, time.Now(), &s))
+	err := c.publish(ctx, p.Destination, messageEncoder(ctx, p, m, time.Now(), &s))
 	if errors.Is(err, ErrNotSent) {
 		return Stamp{}, err
 	}
@@ -29,14 +31,14 @@ func (c *Client) Send(ctx context.Context, p Producer, m *Message) (Stamp, error
 
 // sendMessage is like Send, but a message that no queue takes is an error for a topic too.
 func (c *Client) sendMessage(ctx context.Context, p Producer, m *Message) (s Stamp, err error) {
-	err = c.send(ctx, p.Destination, messageEncoder(p, m, time.Now(), &s))
+	err = c.send(ctx, p.Destination, messageEncoder(ctx, p, m, time.Now(), &s))
 	return s, err
 }
 
 // messageEncoder returns an encoder for m that sets its Stamp in s.
-func messageEncoder(p Producer, m *Message, now time.Time, s *Stamp) encoder {
+func messageEncoder(ctx context.Context, p Producer, m *Message, now time.Time, s *Stamp) encoder {
 	return func(k *connection, dst []byte) (_ []byte, err error) {
-		dst, *s, err = k.encode(dst, p, m, now)
+		dst, *s, err = k.encode(ctx, dst, p, m, now)
 		return dst, err
 	}
 }
@@ -61,8 +63,17 @@ func (c *Client) isUnroutable(err error) bool {
 // it, such as Artemis's id for duplicate detection. Errors are those of [Client.Send].
 func (c *Client) Forward(ctx context.Context, to Destination, v View) error {
 	return c.publish(ctx, to, func(k *connection, dst []byte) ([]byte, error) {
-		return v.appendForward(dst, k.peer, to, time.Now())
+		return k.encodeForward(dst, to, v)
 	})
+}
+
+// encodeForward appends a received message to dst as it is forwarded to the connection's peer.
+func (k *connection) encodeForward(dst []byte, to Destination, v View) ([]byte, error) {
+	b, err := v.appendForward(dst, k.peer, to, time.Now())
+	if err == nil && k.broker.dropsDelayed(to) && isDelayed(b[len(dst):]) {
+		k.warnOfDelay(to, DelayAbsolute)
+	}
+	return b, err
 }
 
 // An encoder appends a message for a connection to dst.
@@ -124,13 +135,17 @@ func (k *connection) send(ctx context.Context, to Destination, encode encoder) (
 	return err
 }
 
-// encode appends m to dst as p sends it to the connection's peer.
-func (k *connection) encode(dst []byte, p Producer, m *Message, now time.Time) ([]byte, Stamp, error) {
+// encode appends m to dst as p sends it to the connection's peer. It refuses a schedule that the broker
+// would ignore, and may wait for the test of the scheduler to know that.
+func (k *connection) encode(ctx context.Context, dst []byte, p Producer, m *Message, now time.Time) ([]byte, Stamp, error) {
 	switch {
 	case m == nil:
 		return dst, Stamp{}, errNilMessage()
 	case m.More != 0:
 		return dst, Stamp{}, invalid("rest of the body (Message.More)", strconv.Itoa(m.More), "a Client sends whole messages")
+	}
+	if belowMillisecond(p.TimeToLive) || belowMillisecond(p.DeliveryDelay) {
+		k.client.warnOfUnit(&p)
 	}
 	p.Peer = k.peer
 	s, err := p.Stamp(now, NewID())
@@ -139,22 +154,41 @@ func (k *connection) encode(dst []byte, p Producer, m *Message, now time.Time) (
 	}
 	s.MessageID = cmp.Or(m.MessageID, s.MessageID)
 	own := *m
-	own.Properties = withLongs(m.Properties)
-	dst, err = Editor{Peer: k.peer}.Append(dst, s, &own)
-	return dst, s, err
+	own.Properties = withJMSTypes(m.Properties)
+	b, err := Editor{Peer: k.peer}.Append(dst, s, &own)
+	switch {
+	case err != nil:
+	case s.DeliveryDelay > 0:
+		k.warnOfDelay(p.Destination, k.peer.Delay)
+	case namesSchedule(m.Properties) || namesSchedule(m.Annotations):
+		if err := k.checkSchedules(ctx, b[len(dst):]); err != nil {
+			return dst, Stamp{}, err
+		}
+	}
+	return b, s, err
+}
+
+func belowMillisecond(d time.Duration) bool { return 0 < d && d < time.Millisecond }
+
+// warnOfUnit logs, once, a producer whose durations were probably meant as milliseconds.
+func (c *Client) warnOfUnit(p *Producer) {
+	c.warnedOfUnit.Do(func() {
+		c.log.Warn("amqpjms: a time to live or delay below 1 ms is sent as 1 ms: a time.Duration counts nanoseconds, in JSON too",
+			"destination", quoteDestination(p.Destination), "ttl", p.TimeToLive, "delay", p.DeliveryDelay)
+	})
 }
 
 func errNilMessage() error { return invalid("message", "nil", "want a Message") }
 
-// withLongs returns the properties with an int64 for each int, in a copy if there is one.
-func withLongs(properties []Entry) []Entry {
+// withJMSTypes returns the properties as asJMS converts them, in a copy if it converts any.
+func withJMSTypes(properties []Entry) []Entry {
 	copied := false
 	for i, p := range properties {
-		if n, ok := p.Value.(int); ok {
+		if v, converted := asJMS(p.Value); converted {
 			if !copied {
 				properties, copied = slices.Clone(properties), true
 			}
-			properties[i].Value = int64(n)
+			properties[i].Value = v
 		}
 	}
 	return properties

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/transport"
@@ -210,8 +209,7 @@ func (k *connection) attachSender(ctx context.Context, session *amqp.Session, s 
 	if err != nil {
 		return err
 	}
-	// An exchange of RabbitMQ rejects a message if any of its queues does.
-	s.fansOut = k.peer.isRabbitMQ() && !strings.HasPrefix(l.Address, "/queues/")
+	s.fansOut = k.peer.rejectsPartly(l.Address)
 	options, err := l.SenderOptions()
 	if err := cmp.Or(err, k.fits(&l)); err != nil {
 		return err

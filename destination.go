@@ -285,7 +285,7 @@ func (p Peer) Destination(address string, kind, fallback DestinationKind) Destin
 
 // destination returns the fields of a Destination, which unlike the struct stay in registers.
 func (p *Peer) destination(address string, kind, fallback DestinationKind) (_ DestinationKind, name, kept string) {
-	if !kind.valid() || p.Product == productActiveMQ {
+	if !kind.valid() || p.routesByPrefix() {
 		switch k := p.kindOfPrefix(address); {
 		case k.valid() && (!kind.valid() || k.IsTopic() != kind.IsTopic()): // a prefix does not tell what is temporary
 			kind = k

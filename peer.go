@@ -112,8 +112,12 @@ const (
 // A Peer describes the differences between brokers. The zero Peer has no prefixes and no delay.
 // Peers are comparable. [Peer.Set] reads one from a name such as "artemis".
 type Peer struct {
-	Product string    // name, for error messages and [Check]
-	Delay   DelayForm // how to request a delay
+	// Product is the broker's name. That of a predefined peer also turns on the safeguards against the
+	// product's defects, such as leaving out null annotations for RabbitMQ, and selects the defects that
+	// [Check] reports. Any other name turns them off, so keep it when you adapt a predefined peer.
+	Product string
+
+	Delay DelayForm // how to request a delay
 
 	// Prefixes of the addresses of queues and topics.
 	QueuePrefix, TopicPrefix string

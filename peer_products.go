@@ -1,5 +1,10 @@
 package amqpjms
 
+import "strings"
+
+// This file holds what Peer.Product decides when messages are sent and received. Check has its own list
+// of the products' defects.
+
 // Names of the predefined peers.
 const (
 	productArtemis    = "ActiveMQ Artemis"
@@ -9,6 +14,9 @@ const (
 	productRabbitMQ3  = "RabbitMQ 3"
 	productServiceBus = "Azure Service Bus"
 )
+
+// hasProduct reports whether the peer's product was detected or set.
+func (p *Peer) hasProduct() bool { return p.Product != "" }
 
 // isRabbitMQ reports whether the peer is any version of RabbitMQ.
 func (p *Peer) isRabbitMQ() bool {
@@ -62,3 +70,54 @@ func (p *Peer) deletesSubscriptionsLate() bool { return p.Product == productArte
 // takesUnknownSourceForTopic reports whether the peer creates a topic for a new source that lacks the
 // capability "queue", even with "temporary-queue". Messages for a queue of that name then miss it.
 func (p *Peer) takesUnknownSourceForTopic() bool { return p.Product == productArtemis }
+
+// routesByPrefix reports whether the prefix of an address decides its kind, whatever the annotation says.
+func (p *Peer) routesByPrefix() bool { return p.Product == productActiveMQ }
+
+// prefixesVirtualHosts reports whether a host name names a virtual host only after "vhost:".
+func (p *Peer) prefixesVirtualHosts() bool { return p.isRabbitMQ() }
+
+// rejectsPartly reports whether the peer may reject a message to an address although some queues took
+// it. An exchange of RabbitMQ rejects a message if any of its queues does.
+func (p *Peer) rejectsPartly(address string) bool {
+	return p.isRabbitMQ() && !strings.HasPrefix(address, "/queues/")
+}
+
+// hidesScheduler reports whether the peer accepts delays even if its scheduler does not run.
+func (p *Peer) hidesScheduler() bool { return p.Product == productActiveMQ }
+
+// skipsKnownJobs reports whether the peer ignores the delay of a message that has a scheduledJobId.
+func (p *Peer) skipsKnownJobs() bool { return p.Product == productActiveMQ }
+
+// dropsDelayed reports whether the peer, with its default settings, accepts a delayed message for a
+// destination and discards it.
+func (p *Peer) dropsDelayed(to Destination) bool {
+	return p.Product == productBrokerJ && to.Kind.IsTopic()
+}
+
+// hasTestedDelays reports whether live tests show which delays the product serves and which it ignores.
+func (p *Peer) hasTestedDelays() bool {
+	return p.servesForm(DelayAbsolute) || p.isRabbitMQ()
+}
+
+// servesForm reports whether live tests show that the product serves a form of delay.
+func (p *Peer) servesForm(f DelayForm) bool {
+	switch p.Product {
+	case productActiveMQ:
+		return f == DelayAbsolute || f == DelayRelative || f == DelayProperty
+	case productArtemis:
+		return f == DelayAbsolute || f == DelayRelative
+	case productBrokerJ:
+		return f == DelayAbsolute
+	}
+	return false
+}
+
+// servesSchedule is servesForm for a schedule. Artemis does not read its own spelling from AMQP.
+func (p *Peer) servesSchedule(s schedule) bool {
+	prefix := "x-opt-"
+	if s.property {
+		prefix = "AMQ_SCHEDULED_"
+	}
+	return p.Product == productActiveMQ && strings.HasPrefix(s.name, prefix)
+}

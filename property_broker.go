@@ -16,6 +16,9 @@ const (
 	propertySchedulerAction = "AMQ_SCHEDULER_ACTION"
 	propertyCompressed      = "_AMQ_LARGE_COMPRESSED"
 	propertyLargeSize       = "_AMQ_LARGE_SIZE"
+	propertyScheduledTime   = "_AMQ_SCHED_DELIVERY"
+	annotationPeriod        = "x-opt-delivery-period"
+	annotationCron          = "x-opt-delivery-cron"
 )
 
 // A history is a set of things that brokers have done to a message. Each leaves properties behind
@@ -51,8 +54,8 @@ var (
 	}
 	brokerAnnotations = [...]brokerProperty{
 		{"x-opt-delivery-repeat", wasScheduled, productActiveMQ, startsSchedule},                                    // InboundTransformer
-		{"x-opt-delivery-period", wasScheduled, productActiveMQ, startsSchedule},                                    // InboundTransformer
-		{"x-opt-delivery-cron", wasScheduled, productActiveMQ, startsSchedule},                                      // InboundTransformer
+		{annotationPeriod, wasScheduled, productActiveMQ, startsSchedule},                                           // InboundTransformer
+		{annotationCron, wasScheduled, productActiveMQ, startsSchedule},                                             // InboundTransformer
 		{"x-opt-routing-type", wasRedirected, productArtemis, "overrides " + AnnotationDestination + " in routing"}, // AMQPMessage
 		{"x-qpid-not-valid-before", wasGivenUp, productBrokerJ, "treated as a delivery time"},                       // MessageMetaData_1_0
 		{"x-cc", wasRedirected, productRabbitMQ, "each send also routes the message by these keys"},                 // mc_amqp
@@ -96,7 +99,7 @@ func (t traces) history(to *Peer, delayed bool) history {
 	// Classic's job ids are message ids. Other values are the application's, and stay unless they
 	// would cancel a delay. A command to the scheduler names its job on purpose.
 	if job := t.property(propertyJobID); job.Exists() && !t.property(propertySchedulerAction).Exists() {
-		if id, _ := job.Text(); strings.HasPrefix(id.v, idPrefix) || delayed && to.Product == productActiveMQ {
+		if id, _ := job.Text(); strings.HasPrefix(id.v, idPrefix) || delayed && to.skipsKnownJobs() {
 			h |= wasScheduled
 		}
 	}
@@ -247,4 +250,66 @@ func (m *RawMessage) appendOutdated(annotations, properties []Entry, h history) 
 		}
 	}
 	return annotations, properties
+}
+
+// A schedule is a request for later delivery in the spelling of ActiveMQ Classic or Artemis.
+type schedule struct {
+	name     string
+	property bool // an application property, not a message annotation
+}
+
+// scheduleNames lacks the counts of repeats, which schedule nothing by themselves.
+var scheduleNames = [...]string{propertyScheduledDelay, "AMQ_SCHEDULED_PERIOD", "AMQ_SCHEDULED_CRON",
+	annotationPeriod, annotationCron, propertyScheduledTime}
+
+// namesSchedule reports whether an entry has the name of a schedule.
+func namesSchedule(entries []Entry) bool {
+	const shortest = len("AMQ_SCHEDULED_CRON")
+	for i := range entries {
+		if name := entries[i].Name; len(name) >= shortest && slices.Contains(scheduleNames[:], name) {
+			return true
+		}
+	}
+	return false
+}
+
+// schedules returns the schedules of the message that are not due at a time in milliseconds.
+func (m *RawMessage) schedules(now int64) (pending []schedule) {
+	for _, name := range scheduleNames {
+		annotation, _ := m.Annotation(name) // a malformed one counts as absent
+		if s := (schedule{name, false}); s.waits(rawValueOf("annotation", name, annotation), now) {
+			pending = append(pending, s)
+		}
+		if s := (schedule{name, true}); s.waits(m.trace(name), now) {
+			pending = append(pending, s)
+		}
+	}
+	return pending
+}
+
+// waits reports whether a value of the schedule asks for delivery after now.
+func (s schedule) waits(v Value, now int64) bool {
+	if !v.Exists() || v.IsNull() {
+		return false
+	}
+	n, err := v.Long()
+	if v.s.typ == wire.Timestamp {
+		n, err = int64(v.s.bits), nil
+	}
+	switch {
+	case err != nil: // as for a cron entry
+		text, _ := v.Text()
+		return text != Some("")
+	case s.name == propertyScheduledTime:
+		return n > now
+	}
+	return n > 0
+}
+
+// section returns "property" or "annotation".
+func (s schedule) section() string {
+	if s.property {
+		return "property"
+	}
+	return "annotation"
 }

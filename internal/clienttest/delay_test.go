@@ -2,6 +2,7 @@ package clienttest
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -53,5 +54,100 @@ func TestClientServesOrRefusesDelay(t *testing.T) {
 		start := time.Now()
 		require.NoError(t, g.Close(t.Context()))
 		require.Equal(t, row.schedules, time.Since(start) >= 1500*time.Millisecond, "Close waits until the delayed probe is due")
+	})
+}
+
+// The products as brokers announce them.
+const classicProduct, artemisProduct, brokerJProduct = "ActiveMQ", "apache-activemq-artemis", "Apache Qpid Broker-J Core"
+
+func TestClientRefusesIgnoredSchedule(t *testing.T) {
+	type entries = []amqpjms.Entry
+	entry := func(name string, value any) entries { return entries{{Name: name, Value: value}} }
+	cron, cronAnnotation := entry("AMQ_SCHEDULED_CRON", "0 3 * * *"), entry("x-opt-delivery-cron", "0 3 * * *")
+	later := entry("_AMQ_SCHED_DELIVERY", int64(1)<<42)
+	type row struct {
+		product                 string
+		assume                  bool
+		delay                   time.Duration
+		properties, annotations entries
+		want                    string
+	}
+	withRigs(t, map[string]row{
+		"cron":                      {product: artemisProduct, properties: cron, want: `property "AMQ_SCHEDULED_CRON"`},
+		"cron annotation":           {product: brokerJProduct, annotations: cronAnnotation, want: `annotation "x-opt-delivery-cron"`},
+		"delay as text":             {product: artemisProduct, properties: entry("AMQ_SCHEDULED_DELAY", "5000"), want: "Producer.DeliveryDelay"},
+		"Artemis's time":            {product: artemisProduct, properties: later, want: "_AMQ_SCHED_DELIVERY"},
+		"no scheduler":              {product: classicProduct, properties: cron, want: "schedulerSupport"},
+		"wrong section":             {product: classicProduct, assume: true, annotations: cron, want: `annotation "AMQ_SCHEDULED_CRON"`},
+		"served":                    {product: classicProduct, assume: true, properties: cron},
+		"one of two is served":      {product: classicProduct, assume: true, properties: later, annotations: cronAnnotation},
+		"with the producer's delay": {product: artemisProduct, properties: later, delay: time.Hour},
+		"past time":                 {product: artemisProduct, properties: entry("_AMQ_SCHED_DELIVERY", 5)},
+		"delay of 0":                {product: artemisProduct, properties: entry("AMQ_SCHEDULED_DELAY", "0")},
+		"empty cron":                {product: artemisProduct, properties: entry("AMQ_SCHEDULED_CRON", "")},
+		"null":                      {product: artemisProduct, properties: entry("AMQ_SCHEDULED_CRON", nil)},
+		"schedule that has run":     {product: artemisProduct, properties: entry("scheduledJobId", "ID:1"), annotations: cronAnnotation},
+		"a plugin's delay":          {product: artemisProduct, annotations: entry("x-delay", 5000)},
+		"unknown broker":            {properties: cron},
+	}, func(t *testing.T, g *rig, row row) {
+		g.broker.Product, g.options.AssumeScheduler = row.product, row.assume
+		g.dial()
+		p, m := toQueue("q"), &amqpjms.Message{Properties: row.properties, Annotations: row.annotations}
+		p.DeliveryDelay = row.delay
+		_, err := g.Send(t.Context(), p, m)
+		if row.want == "" {
+			require.NoError(t, err)
+			return
+		}
+		requireFate(t, err, amqpjms.ErrNotSent)
+		require.ErrorIs(t, err, amqpjms.ErrUnsupported)
+		require.ErrorContains(t, err, row.want)
+		require.Empty(t, g.stored("q"))
+
+		var received amqp.Message
+		require.NoError(t, received.UnmarshalBinary(must(amqpjms.Editor{}.Append(nil, amqpjms.Stamp{}, m))))
+		require.NoError(t, g.Forward(t.Context(), p.Destination, viewAsReceived(&received)), "Forward passes a schedule on")
+	})
+}
+
+func TestClientWarnsOfDoubtfulTimes(t *testing.T) {
+	queue, topic := amqpjms.Queue.Named("q"), amqpjms.Topic.Named("amq.topic/news")
+	type row struct {
+		to              amqpjms.Destination
+		ttl, delay      time.Duration
+		form            amqpjms.DelayForm
+		assume, forward bool
+		text            string
+		want            int // on two connections
+	}
+	const hold = "queue.holdOnPublishEnabled"
+	withRigs(t, map[string]row{
+		"delay to a topic":     {to: topic, delay: time.Second, text: hold, want: 2},
+		"forwarded delay":      {to: topic, delay: time.Hour, forward: true, text: hold, want: 2},
+		"forwarded when due":   {to: topic, forward: true, text: hold},
+		"scheduler assumed":    {to: topic, delay: time.Second, assume: true, text: hold},
+		"no delay":             {to: topic, text: hold},
+		"delay to a queue":     {to: queue, delay: time.Second, text: "delay"},
+		"ignored form":         {to: queue, delay: time.Second, form: amqpjms.DelayRelative, text: "x-opt-delivery-delay", want: 2},
+		"ttl in nanoseconds":   {to: queue, ttl: 30000, text: "nanoseconds", want: 1},
+		"delay in nanoseconds": {to: queue, delay: 30000, text: "nanoseconds", want: 1},
+		"ttl of 1 ms":          {to: queue, ttl: time.Millisecond, text: "nanoseconds"},
+	}, func(t *testing.T, g *rig, row row) {
+		g.broker.Product, g.options.AssumeScheduler, g.options.Peer.Delay = brokerJProduct, row.assume, row.form
+		g.dial()
+		for i := range 4 {
+			if i == 2 {
+				g.crash()
+				g.down.Store(false)
+			}
+			p := amqpjms.Producer{Peer: amqpjms.BrokerJ(), Destination: row.to, TimeToLive: row.ttl, DeliveryDelay: row.delay}
+			if m := new(amqp.Message); row.forward {
+				must(p.Prepare(m, time.Now()))
+				require.NoError(t, g.Forward(t.Context(), row.to, viewAsReceived(m)))
+			} else {
+				must(g.Send(t.Context(), p, amqpjms.NewText("1")))
+			}
+		}
+		require.Equal(t, row.want, strings.Count(g.logs.String(), row.text), g.logs.String())
 	})
 }
