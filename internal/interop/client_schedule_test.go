@@ -1,0 +1,167 @@
+//go:build interop
+
+package interop
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// A delaySpelling is one of our forms of delay, or else an entry that an application sets.
+type delaySpelling struct {
+	form     amqpjms.DelayForm
+	name     string
+	property bool
+	servedBy []string // names of brokers
+}
+
+func delaySpellings() []delaySpelling {
+	classic := []string{"AMQ"}
+	return []delaySpelling{
+		{form: amqpjms.DelayAbsolute, servedBy: []string{"AMQ", "ART-installed", "BJ"}},
+		{form: amqpjms.DelayRelative, servedBy: []string{"AMQ", "ART-installed"}},
+		{form: amqpjms.DelayProperty, servedBy: classic},
+		{form: amqpjms.DelayEnqueueTime},
+		{name: "AMQ_SCHEDULED_DELAY", property: true, servedBy: classic},
+		{name: "AMQ_SCHEDULED_PERIOD", property: true, servedBy: classic},
+		{name: "AMQ_SCHEDULED_CRON", property: true, servedBy: classic},
+		{name: "x-opt-delivery-period", servedBy: classic},
+		{name: "x-opt-delivery-cron", servedBy: classic},
+		{name: "_AMQ_SCHED_DELIVERY", property: true},
+		{name: "_AMQ_SCHED_DELIVERY"},
+		{name: "AMQ_SCHEDULED_DELAY"},
+		{name: "AMQ_SCHEDULED_PERIOD"},
+		{name: "AMQ_SCHEDULED_CRON"},
+	}
+}
+
+func (d delaySpelling) String() string {
+	switch {
+	case d.name == "":
+		return "form " + d.form.String()
+	case d.property:
+		return "property " + d.name
+	}
+	return "annotation " + d.name
+}
+
+func (d delaySpelling) isCron() bool { return strings.HasSuffix(strings.ToLower(d.name), "cron") }
+
+// delayed returns the arguments of a send with a delay. A cron entry is always half an hour away.
+func (d delaySpelling) delayed(p amqpjms.Producer, delay time.Duration) (amqpjms.Producer, *amqpjms.Message) {
+	m, entry := amqpjms.NewText(delay.String()), amqpjms.Entry{Name: d.name, Value: delay.Milliseconds()}
+	if d.isCron() {
+		entry.Value = fmt.Sprintf("%d * * * *", (time.Now().Minute()+30)%60)
+	} else if d.name == "_AMQ_SCHED_DELIVERY" {
+		entry.Value = time.Now().Add(delay).UnixMilli()
+	}
+	switch {
+	case d.name == "":
+		p.Peer.Delay, p.DeliveryDelay = d.form, delay
+	case d.property:
+		m.Properties = []amqpjms.Entry{entry}
+	default:
+		m.Annotations = []amqpjms.Entry{entry}
+	}
+	return p, m
+}
+
+func TestClientServesRefusesOrWarnsOfEveryDelay(t *testing.T) {
+	on(t, func(t *testing.T, s *site) {
+		for i, d := range delaySpellings() {
+			t.Run(d.String(), func(t *testing.T) { d.test(t, s, s.node(t, strconv.Itoa(i))) })
+		}
+	}, append(installed(), activeMQ(), brokerJ())...)
+}
+
+func (d delaySpelling) test(t *testing.T, s *site, q node) {
+	plain := s.producer(q)
+	p, m := d.delayed(plain, time.Hour)
+	c := s.serviceWith(t, amqpjms.ClientOptions{Peer: p.Peer})
+	in := c.mailbox(t, q.consumer())
+	_, err := c.Send(patiently(t), p, m)
+	c.send(t, plain, amqpjms.NewText("plain"))
+
+	encoded := must(amqpjms.Editor{}.Append(nil, must(p.Stamp(time.Now(), amqpjms.NewID())), m))
+	served := slices.Contains(d.servedBy, s.broker.name)
+	reported := strings.Contains(fmt.Sprint(amqpjms.Check(encoded, s.broker.peer)), "delivered at once")
+	configured := strings.TrimSuffix(s.broker.name, "-installed") // Check cannot know a broker's settings
+	assert.Equal(t, !served && !slices.Contains(d.servedBy, configured), reported, "Check")
+
+	switch {
+	case served:
+		t.Log("served")
+		require.NoError(t, err)
+		assert.False(t, c.log.contains("WARN"))
+		if in.expect(t, "plain"); !d.isCron() {
+			assertWaits(t, func() {
+				p, m := d.delayed(plain, time.Second+nativeDelay) // Classic's scheduler rounds its start down
+				c.send(t, p, m)
+				in.expect(t, m.Body.Value.(string))
+			})
+		}
+	case err == nil:
+		t.Log("warned of")
+		assert.True(t, c.log.contains("ignores this form of delay"))
+		in.expect(t, time.Hour.String(), "plain")
+	case errors.Is(err, amqpjms.ErrUnsupported):
+		t.Log("refused by the Client")
+		in.expect(t, "plain")
+		// Without the Client, the broker delivers at once. RabbitMQ refuses annotations with reserved names.
+		var unchecked amqp.Message
+		require.NoError(t, unchecked.UnmarshalBinary(encoded))
+		if err := s.again(t).try(t, q.destination, &unchecked); err != nil {
+			assert.ErrorContains(t, err, "reserved_annotation_key")
+		} else {
+			in.expect(t, time.Hour.String())
+		}
+	default:
+		t.Log("refused by the broker")
+		assert.ErrorAs(t, err, new(*amqp.Error))
+		assert.ErrorIs(t, err, amqpjms.ErrNotSent)
+		in.expect(t, "plain")
+	}
+}
+
+func TestClientServesOrWarnsOfDelayToTopic(t *testing.T) {
+	const variable = "queue.holdOnPublishEnabled"
+	holding := brokerJ()
+	holding.name = "BJ-holding"
+	holding.configure = func(t testing.TB) *server {
+		port := strconv.Itoa(freePort(t))
+		return &server{hostPort: "127.0.0.1:" + port, launch: func(t testing.TB) *peer {
+			cmd := java("EmbeddedBrokerJ", port)
+			cmd.Args = slices.Insert(cmd.Args, 1, "-D"+variable+"=true")
+			must(cmd.StdinPipe()) // it runs until standard input closes
+			p := startPeer(t, holding.name, cmd)
+			p.waitFor(t, "READY "+port, startLimit)
+			return p
+		}}
+	}
+	on(t, func(t *testing.T, s *site) {
+		c, topic := s.service(t), s.topic(t, s.name)
+		in, p := c.mailbox(t, topic.consumer()), s.producer(topic)
+		p.DeliveryDelay = 4 * nativeDelay
+		assertWaits(t, func() {
+			c.send(t, p, amqpjms.NewText("delayed"))
+			if s.broker.name != installedBrokerJ().name {
+				in.expect(t, "delayed")
+				return
+			}
+			time.Sleep(2 * p.DeliveryDelay)
+			c.sendTexts(t, topic, "plain")
+			in.expect(t, "plain")
+		})
+		assert.Equal(t, s.broker.product == holding.product, c.log.contains(variable))
+	}, activeMQ(), installedArtemis(), installedBrokerJ(), holding)
+}
