@@ -18,7 +18,7 @@ func browse(s streams, args []string) int {
 	flags := s.flags("browse")
 	from := targetFlags(flags)
 	b := &browser{printer: printerFlags(s, flags), consumer: amqpjms.Consumer{Browse: true}}
-	flags.DurationVar(&b.idle, "idle", 2*time.Second, "end after this long without a message")
+	durationFlag(flags, &b.idle, "idle", 2*time.Second, "end after this `duration` without a message")
 	flags.StringVar(&b.consumer.Selector, "selector", "", "show only messages that match this JMS `selector`")
 	if code, ok := parse(flags, args); !ok {
 		return code

@@ -27,7 +27,7 @@ type target struct {
 // targetFlags adds the flags for a connection.
 func targetFlags(flags *flag.FlagSet) *target {
 	t := new(target)
-	flags.DurationVar(&t.timeout, "timeout", 30*time.Second, "how long to wait for the broker to answer")
+	durationFlag(flags, &t.timeout, "timeout", 30*time.Second, "`duration` to wait for the broker to answer")
 	flags.StringVar(&t.options.Conn.HostName, "vhost", "", "`name` of the virtual host; vhost:NAME for RabbitMQ (default: the URL's path, or its host)")
 	return t
 }

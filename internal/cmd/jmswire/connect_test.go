@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -97,4 +98,34 @@ func TestBrowseReportsWhatItCannotShow(t *testing.T) {
 	var errs strings.Builder
 	require.Equal(t, 1, run([]string{"browse", "-idle=1m", url, "q"}, nil, cutter{b}, &errs))
 	require.Regexp(t, `queue q #1: .*descriptor 0x79\n.*the list may be incomplete`, errs.String())
+}
+
+func TestErrorsNameFlags(t *testing.T) {
+	const brokerJ = "Apache Qpid Broker-J Core"
+	for _, row := range []struct {
+		product, args string
+		code          int
+		want          string
+	}{
+		{artemis, "send -ttl 30000 % q x", exitUsage, "-ttl: want a number with a unit"},
+		{artemis, "send -delay 1d % q x", exitUsage, "-delay: want a number with a unit"},
+		{artemis, "browse -idle 2 % q", exitUsage, "-idle: want a number with a unit"},
+		{artemis, "send -ttl 1s -delay 2s % q x", exitInput, "(-ttl)"},
+		{artemis, "send -delay -1s % q x", exitInput, "(-delay)"},
+		{artemis, "send -property AMQ_SCHEDULED_DELAY=5 % q x", exitInput, "use -delay"},
+		{artemis, "send -property a-b=1 % q x", exitInput, "Java identifier\n"},
+		{artemis, "send -property JMSType=1 % q x", exitInput, "not a property\n"},
+		{artemis, "send -property JMSXUserID=1 % q x", exitUsage, "cannot be set or removed\n"},
+		{artemis, "browse -selector a= % q", exitInput, "selector"},
+		{"", "send -delay 1s % q x", exitInput, "(-peer)"},
+		{brokerJ, "send -delay 1s % topic://amq.topic/news x", exitOK, "queue.holdOnPublishEnabled is true\n"},
+	} {
+		url := serve(t, &amqptest.Broker{Product: row.product})
+		code, _, errs := jmswire("", strings.Fields(strings.ReplaceAll(row.args, "%", url))...)
+		assert.Equal(t, row.code, code, row.args)
+		assert.Contains(t, errs, row.want, row.args)
+		assert.NotRegexp(t, `[A-Z]\w+\.[A-Z]`, errs, row.args)
+	}
+	const quoted = `queue "a\" (Producer.Peer)"`
+	assert.Equal(t, quoted+" (-peer)", inFlagTerms(quoted+" (Producer.Peer)"))
 }

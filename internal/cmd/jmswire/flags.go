@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/pasted"
@@ -59,6 +60,19 @@ func readingFlags(flags *flag.FlagSet) *reading {
 		return err
 	})
 	return r
+}
+
+// durationFlag is like flag.DurationVar, whose only error is "parse error".
+func durationFlag(flags *flag.FlagSet, d *time.Duration, name string, value time.Duration, usage string) {
+	if *d = value; value != 0 {
+		usage += " (default " + value.String() + ")"
+	}
+	flags.Func(name, usage, func(v string) (err error) {
+		if *d, err = time.ParseDuration(v); err != nil {
+			return errors.New("want a number with a unit, such as 500ms, 30s, 5m or 24h")
+		}
+		return nil
+	})
 }
 
 // peerFlag adds the flag -peer. broker completes its description.

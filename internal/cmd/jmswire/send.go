@@ -20,8 +20,8 @@ func send(s streams, args []string) int {
 	flags := s.flags("send")
 	to := targetFlags(flags)
 	peerFlag(flags, &to.options.Peer, "if it cannot be detected")
-	flags.DurationVar(&p.DeliveryDelay, "delay", 0, "delivery delay, such as 30s")
-	flags.DurationVar(&p.TimeToLive, "ttl", 0, "time to live (default: unlimited)")
+	durationFlag(flags, &p.DeliveryDelay, "delay", 0, "delivery delay, a `duration` such as 30s")
+	durationFlag(flags, &p.TimeToLive, "ttl", 0, "time to live, a `duration` (default: unlimited)")
 	flags.Func("mode", "delivery `mode`: persistent or non-persistent (default: persistent)", func(v string) error {
 		if p.Mode.Set(v) != nil {
 			return errors.New("want persistent or non-persistent")
@@ -49,7 +49,7 @@ func send(s streams, args []string) int {
 		}
 	}
 	p.Destination, m.Body = to.destination, amqpjms.NewText(text).Body
-	to.options.Logger = slog.New(slog.DiscardHandler) // Send returns what matters
+	to.options.Logger = slog.New(&warnings{to: s})
 	var stamp amqpjms.Stamp
 	if err := to.use(func(c *amqpjms.Client) (err error) {
 		ctx, cancel := context.WithTimeout(context.Background(), to.timeout)
@@ -89,8 +89,10 @@ func setProperty(m *amqpjms.Message, arg string) error {
 	} else if err != nil {
 		return err
 	}
-	if isField, err := m.SetField(name, v); isField || err != nil {
-		return err
+	if isField, err := m.SetField(name, v); err != nil {
+		return errors.New(inFlagTerms(reason(err)))
+	} else if isField {
+		return nil
 	}
 	m.Properties = append(m.Properties, amqpjms.Entry{Name: name, Value: v})
 	return nil
