@@ -655,7 +655,7 @@ func unwritable(what string, f *goamqp.Fault) error {
 	case isText && inBody:
 		e.Value = notShown
 	case f.IsKey:
-		e.What, e.Value = "key of the "+e.What, fmt.Sprintf("%s %v", amqpTypeName(f.Value), f.Value)
+		e.What, e.Value = "key of the "+e.What, amqpTypeName(f.Value)+" "+brief(fmt.Sprint(f.Value))
 	case f.Value == nil:
 		e.Value = "null"
 	case isText && f.Err != goamqp.ErrTooDeep:

@@ -52,6 +52,9 @@ type Change struct {
 // On error it returns dst unchanged. The error is a *[ValueError] for an invalid name or value, and
 // a *[WireError] for a section that is malformed or becomes too long.
 func (c Change) AppendTo(dst []byte, m *RawMessage) ([]byte, error) {
+	if m == nil {
+		return dst, errNilMessage()
+	}
 	if c.entries() == 0 && !c.DropDeliveryAnnotations && c.Header.ok {
 		return m.appendWithHeader(dst, c.Header.v.Explicit(ModeUnset)), nil
 	}

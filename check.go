@@ -34,6 +34,9 @@ const (
 // CheckMessage is [Check] for a message to be sent by go-amqp. If go-amqp cannot encode it, the
 // error is a *[ValueError].
 func CheckMessage(m *amqp.Message, p Peer) ([]Problem, error) {
+	if m == nil {
+		return nil, errNilMessage()
+	}
 	sections, err := writable(m, true)
 	if err != nil {
 		return nil, err

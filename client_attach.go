@@ -164,7 +164,7 @@ func (o *ConsumeOptions) link(from Consumer, n int) (Link, *amqp.ReceiverOptions
 		problems = from.Check()
 	}
 	for _, p := range problems {
-		err = errors.Join(err, invalid("consumer", from.Destination.String(), p.String()))
+		err = errors.Join(err, invalid("consumer", from.Destination.brief(), p.String()))
 	}
 	if !from.Peer.hasProduct() && from.Durable { // as in newReceiver; here the transport keeps the subscription
 		options.RequestedSenderSettleMode = amqp.SenderSettleModeUnsettled.Ptr()

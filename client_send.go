@@ -178,8 +178,6 @@ func (c *Client) warnOfUnit(p *Producer) {
 	})
 }
 
-func errNilMessage() error { return invalid("message", "nil", "want a Message") }
-
 // withJMSTypes returns the properties as asJMS converts them, in a copy if it converts any.
 func withJMSTypes(properties []Entry) []Entry {
 	copied := false

@@ -88,7 +88,7 @@ func (m *Message) setFields(f *fieldSettings) {
 // Unlike Apply, it takes a uuid.UUID or [Value] in annotations and bodies, but no pointer or amqp.ErrCond.
 func (e Editor) Append(dst []byte, s Stamp, m *Message) ([]byte, error) {
 	if m == nil {
-		return dst, invalid("message", "nil", "want a Message")
+		return dst, errNilMessage()
 	}
 	hasFields := false
 	for i := range m.Properties {
@@ -135,7 +135,11 @@ func (e Editor) Append(dst []byte, s Stamp, m *Message) ([]byte, error) {
 	past := m.history(&s)
 	b := dst
 	if cap(b) == 0 {
-		b = make([]byte, 0, m.likelySize())
+		size, err := m.likelySize()
+		if err != nil {
+			return dst, err
+		}
+		b = make([]byte, 0, size)
 	}
 	b, err = e.appendAnnotations(h.AppendTo(b), &s, m, body.Annotation, past)
 	if err != nil {
@@ -156,15 +160,22 @@ func (e Editor) Append(dst []byte, s Stamp, m *Message) ([]byte, error) {
 	return b, nil
 }
 
-// likelySize returns a size that most messages like m fit into.
-func (m *Message) likelySize() int {
+// likelySize returns a size that most messages like m fit into, or an error if a section is too long.
+func (m *Message) likelySize() (int, error) {
 	const fields, entry = 320, 32
 	text, _ := m.Body.Value.(string)
-	n := fields + entry*(len(m.Properties)+len(m.Annotations)) + len(text)
+	last := len(text)
+	n := fields + entry*(len(m.Properties)+len(m.Annotations)) + last
 	for _, data := range m.Body.Data {
-		n += len(data)
+		if err := checkSize("body", len(data)); err != nil {
+			return 0, err
+		}
+		n, last = n+len(data), len(data)
 	}
-	return n
+	if last == 0 { // nothing large to allocate, and appendSections checks More
+		return n, nil
+	}
+	return n, checkSize("body", last+max(m.More, 0))
 }
 
 // setsField reports whether a property sets a field.

@@ -94,6 +94,14 @@ func (d Destination) String() string {
 	return d.Kind.String() + " " + name
 }
 
+// brief is String for errors, which cut a long name.
+func (d Destination) brief() string {
+	if name := cmp.Or(d.Name, d.Address); len(name) > maxQuoted {
+		return d.Kind.String() + " " + quote(name)
+	}
+	return d.String()
+}
+
 // DestinationKindFrom returns the kind of a destination from the values of two annotations. The
 // first, x-opt-jms-dest or x-opt-jms-reply-to, is an integer from 0 to 3 or words. If it is
 // invalid, the older x-opt-to-type or x-opt-reply-type decides, in words: queue or topic, and

@@ -93,13 +93,25 @@ func invalid(what, value, why string) error {
 	return &ValueError{What: what, Value: value, Err: errors.New(why)}
 }
 
+func errNilMessage() error { return invalid("message", "nil", "want a Message") }
+
+// maxQuoted is the number of bytes that an error shows of a value.
+const maxQuoted = 64
+
+// brief returns s for an error: as it is if it is short, and otherwise like quote.
+func brief(s string) string {
+	if len(s) <= maxQuoted {
+		return s
+	}
+	return quote(s)
+}
+
 // quote quotes s for an error, truncated to 64 bytes.
 func quote[T string | []byte](s T) string {
-	const most = 64
-	if len(s) <= most {
+	if len(s) <= maxQuoted {
 		return strconv.Quote(string(s))
 	}
-	return strconv.Quote(string(s[:most])) + "… (" + strconv.Itoa(len(s)) + " bytes)"
+	return strconv.Quote(string(s[:maxQuoted])) + "… (" + strconv.Itoa(len(s)) + " bytes)"
 }
 
 // notShown stands in errors for the content of a body, which must stay out of logs.

@@ -3,6 +3,7 @@
 package amqpjms_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"log"
 	"reflect"
@@ -111,4 +112,60 @@ func ExampleView_Parts_gateway() {
 	l, err = Decode(encoded, amqpjms.Consumer{Peer: amqpjms.RabbitMQ()})
 	fmt.Println(l.Stamp.Address, l.Stamp.Header.Priority, l.Stamp.MessageID == order.Stamp.MessageID, err)
 	// Output: /queues/out 9 true <nil>
+}
+
+// Duration is a time.Duration that a configuration file spells as "30s".
+type Duration time.Duration
+
+func (d *Duration) UnmarshalText(text []byte) error {
+	parsed, err := time.ParseDuration(string(text))
+	*d = Duration(parsed)
+	return err
+}
+
+// A configuration gives its durations with a unit.
+func ExampleProducer_durations() {
+	var config struct {
+		amqpjms.Producer
+		TimeToLive, DeliveryDelay Duration
+	}
+	if err := json.Unmarshal([]byte(`{"destination": "queue://orders", "timeToLive": "30s"}`), &config); err != nil {
+		log.Fatal(err)
+	}
+	p := config.Producer
+	p.TimeToLive, p.DeliveryDelay = time.Duration(config.TimeToLive), time.Duration(config.DeliveryDelay)
+
+	fmt.Println(p.Destination, p.TimeToLive)
+	fmt.Println(json.Unmarshal([]byte(`{"timeToLive": 30000}`), &config) != nil)
+	// Output:
+	// queue orders 30s
+	// true
+}
+
+// A struct that embeds a Destination hides its methods for decoding, so that its own fields load too.
+func ExampleDestination_embedded() {
+	type Route struct {
+		*amqpjms.Destination
+		Weight int
+
+		UnmarshalJSON, UnmarshalText, UnmarshalXML struct{} `json:"-" xml:"-"`
+	}
+	var route Route
+	err := json.Unmarshal([]byte(`{"Kind": 1, "Name": "orders", "Weight": 3}`), &route)
+	fmt.Println(route.Destination, route.Weight, err)
+	// Output: queue orders 3 <nil>
+}
+
+// A property keeps a name that is not a Java identifier.
+func ExampleValueOf_anyName() {
+	m := amqpjms.NewText("two apples")
+	m.Properties = []amqpjms.Entry{{Name: "Diagnostic-Id", Value: amqpjms.ValueOf("Diagnostic-Id", "4711")}}
+
+	encoded, err := amqpjms.Editor{}.Append(nil, amqpjms.Stamp{}, m)
+	if err != nil {
+		log.Fatal(err)
+	}
+	received, err := Decode(encoded, amqpjms.Consumer{})
+	fmt.Println(received.Properties[0].Name, err)
+	// Output: Diagnostic-Id <nil>
 }

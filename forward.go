@@ -134,9 +134,16 @@ func (f *Forwarder) removeNullBody(m *RawMessage, annotations []Entry) []Entry {
 // is no body, which reads as bytes. Other bodies stay as go-amqp decoded them, symbols as strings.
 //
 // The error, a *[ValueError], is for a malformed header or delay, a relative delay without a
-// creation-time, a delay that is not over if the next peer cannot delay, and values that go-amqp
-// cannot write; see [Stamp.Apply]. For the last, forward the bytes with Append.
+// creation-time, a delay that is not over if the next peer cannot delay, a body of mixed sections, and
+// values that go-amqp cannot write; see [Stamp.Apply]. For the last, forward the bytes with Append.
 func (f Forwarder) Forward(m *amqp.Message, now time.Time) (*amqp.Message, error) {
+	if m == nil {
+		return nil, errNilMessage()
+	}
+	body := Body{Data: m.Data, Sequences: m.Sequence, Value: m.Value}
+	if err := body.checkUnmixed(); err != nil {
+		return nil, err
+	}
 	h, err := HeaderFrom(m.Header)
 	if err != nil {
 		return nil, err

@@ -74,6 +74,8 @@ func GroupKeyOf(m *amqp.Message, header string) (GroupKey, error) {
 	switch {
 	case header == "": // groups are off
 		return GroupKey{}, nil
+	case m == nil:
+		return GroupKey{}, errNilMessage()
 	case !isGroupID(header):
 		return GroupKeyFrom(m.ApplicationProperties[header])
 	case m.Properties == nil || m.Properties.GroupID == nil:

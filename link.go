@@ -171,10 +171,10 @@ func (c *Consumer) sharing() []string {
 func (c Consumer) checkLink() error {
 	kind := c.Destination.Kind
 	refuse := func(what, why string) error {
-		return &ValueError{What: what, Value: c.Destination.String(), Err: errors.New(why)}
+		return &ValueError{What: what, Value: c.Destination.brief(), Err: errors.New(why)}
 	}
 	unsupported := func(what, why string) error {
-		return &ValueError{What: what, Value: c.Destination.String(), Err: ErrUnsupported.because(why)}
+		return &ValueError{What: what, Value: c.Destination.brief(), Err: ErrUnsupported.because(why)}
 	}
 	named := c.Durable || c.Shared
 	switch {
@@ -291,7 +291,7 @@ func (p Producer) Link() (Link, error) {
 	}
 	if p.Destination.isDynamic() {
 		if why := p.Peer.lacks(p.Destination.Kind); why != "" {
-			return Link{}, &ValueError{What: "producer", Value: p.Destination.String(), Err: ErrUnsupported.because(why)}
+			return Link{}, &ValueError{What: "producer", Value: p.Destination.brief(), Err: ErrUnsupported.because(why)}
 		}
 		return temporaryLink(p.Destination.Kind), nil
 	}

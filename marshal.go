@@ -66,35 +66,47 @@ func (k *DestinationKind) UnmarshalJSON(data []byte) error {
 }
 
 // UnmarshalText reads the text of [Destination.Set].
-func (d *Destination) UnmarshalText(text []byte) error { return d.Set(string(text)) }
+func (d *Destination) UnmarshalText(text []byte) error {
+	if d == nil {
+		return errNilTarget()
+	}
+	return d.Set(string(text))
+}
 
 // UnmarshalJSON reads an object without unknown fields, or a string for [Destination.Set].
 func (d *Destination) UnmarshalJSON(data []byte) error {
 	return readJSON(data, d.UnmarshalText, (*plainDestination)(d))
 }
 
-// UnmarshalXML reads the fields, which encoding/xml would skip in favor of UnmarshalText.
+// UnmarshalXML reads an element with the fields, or with the text of [Destination.Set].
 func (d *Destination) UnmarshalXML(from *xml.Decoder, start xml.StartElement) error {
-	return from.DecodeElement(&struct {
-		*plainDestination
-		Unknown unknownElement `xml:",any"`
-	}{plainDestination: (*plainDestination)(d)}, &start)
+	var element struct {
+		plainDestination
+		xmlRest
+	}
+	return readXML((*plainDestination)(d), &element.plainDestination, &element.xmlRest, d.Set, func() error { return from.DecodeElement(&element, &start) })
 }
 
 // UnmarshalText reads the text of [Peer.Set].
-func (p *Peer) UnmarshalText(text []byte) error { return p.Set(string(text)) }
+func (p *Peer) UnmarshalText(text []byte) error {
+	if p == nil {
+		return errNilTarget()
+	}
+	return p.Set(string(text))
+}
 
 // UnmarshalJSON reads an object without unknown fields, or a string for [Peer.Set].
 func (p *Peer) UnmarshalJSON(data []byte) error {
 	return readJSON(data, p.UnmarshalText, (*plainPeer)(p))
 }
 
-// UnmarshalXML reads the fields, which encoding/xml would skip in favor of UnmarshalText.
+// UnmarshalXML reads an element with the fields, or with the text of [Peer.Set].
 func (p *Peer) UnmarshalXML(from *xml.Decoder, start xml.StartElement) error {
-	return from.DecodeElement(&struct {
-		*plainPeer
-		Unknown unknownElement `xml:",any"`
-	}{plainPeer: (*plainPeer)(p)}, &start)
+	var element struct {
+		plainPeer
+		xmlRest
+	}
+	return readXML((*plainPeer)(p), &element.plainPeer, &element.xmlRest, p.Set, func() error { return from.DecodeElement(&element, &start) })
 }
 
 // These types have the fields without the methods.
@@ -103,15 +115,50 @@ type (
 	plainPeer        Peer
 )
 
+// xmlRest holds what an XML element has besides the fields.
+type xmlRest struct {
+	Text    string         `xml:",chardata"`
+	Unknown unknownElement `xml:",any"`
+}
+
+// readXML calls decode, which fills fields and rest. It then copies the fields to plain, or passes the
+// element's text to words.
+func readXML[T plainDestination | plainPeer](plain, fields *T, rest *xmlRest, words func(string) error, decode func() error) error {
+	if plain == nil {
+		return errNilTarget()
+	}
+	*fields = *plain
+	if err := decode(); err != nil {
+		return err
+	}
+	text := strings.TrimSpace(rest.Text)
+	switch {
+	case text == "":
+		*plain = *fields
+		return nil
+	case *fields != *plain:
+		return invalid("XML text", quote(text), "want the text or the fields of a destination or peer, not both")
+	}
+	return words(text)
+}
+
+// errNilTarget returns the error for a nil receiver, which decoders pass for a struct that embeds a pointer.
+func errNilTarget() error {
+	return invalid("target of decoding", "nil", "a struct that embeds this pointer cannot load: embed a type of your own, or see docs/configuration.md")
+}
+
 // An unknownElement refuses XML, for the reason that readJSON gives.
 type unknownElement struct{}
 
 func (unknownElement) UnmarshalXML(_ *xml.Decoder, start xml.StartElement) error {
-	return invalid("XML element", quote(start.Name.Local), "unknown in a destination or peer (for an embedded one, see docs/upgrading.md)")
+	return invalid("XML element", quote(start.Name.Local), "unknown in a destination or peer "+ifEmbedded)
 }
 
 // readNumberOrWords reads a number into plain, and passes other text to words.
 func readNumberOrWords(text []byte, words func(string) error, plain *uint8) error {
+	if plain == nil {
+		return errNilTarget()
+	}
 	n, err := strconv.ParseUint(string(text), 10, 8)
 	if err != nil {
 		return words(string(text))
@@ -123,6 +170,9 @@ func readNumberOrWords(text []byte, words func(string) error, plain *uint8) erro
 // readJSON reads an object into plain, and passes other JSON to words. Unknown fields are an error, as
 // they may be those of a struct that embeds the type, and would be lost.
 func readJSON[T uint8 | plainDestination | plainPeer](data []byte, words func([]byte) error, plain *T) error {
+	if plain == nil {
+		return errNilTarget()
+	}
 	var text string
 	if bytes.HasPrefix(data, []byte(`"`)) && json.Unmarshal(data, &text) == nil {
 		return words([]byte(text))
@@ -133,11 +183,31 @@ func readJSON[T uint8 | plainDestination | plainPeer](data []byte, words func([]
 	read, decoder := *plain, json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&read); err != nil {
-		return &ValueError{What: "JSON", Value: "of a mode, destination or peer", Err: fmt.Errorf("%w (for an embedded one, see docs/upgrading.md)", err)}
+		return objectError(err)
 	}
 	*plain = read
 	return nil
 }
+
+// objectError returns the ValueError for a JSON object that did not load.
+func objectError(err error) error {
+	switch e := err.(type) {
+	case *ValueError: // from a field
+		return e
+	case *json.UnmarshalTypeError:
+		e.Value = brief(e.Value)
+		if e.Field == "" { // an object for a mode or kind
+			err = fmt.Errorf("%w %s", e, ifEmbedded)
+		}
+	default:
+		if name, notField := strconv.Unquote(strings.TrimPrefix(err.Error(), "json: unknown field ")); notField == nil {
+			err = fmt.Errorf("json: unknown field %s %s", quote(name), ifEmbedded)
+		}
+	}
+	return &ValueError{What: "JSON", Value: "of a mode, destination or peer", Err: err}
+}
+
+const ifEmbedded = "(for an embedded one, see docs/configuration.md)"
 
 // A vocabulary lists the words for each value of T. The first word of a value is the one that errors show.
 type vocabulary[T comparable] []struct {
@@ -206,6 +276,9 @@ func (o Opt[T]) MarshalJSON() ([]byte, error) {
 // UnmarshalJSON reads the JSON of a T. It reads {} and null as unset, even if a T could have written
 // them. On error it leaves o unchanged.
 func (o *Opt[T]) UnmarshalJSON(data []byte) error {
+	if o == nil {
+		return errNilTarget()
+	}
 	var compact bytes.Buffer
 	if err := json.Compact(&compact, data); err != nil {
 		return err
@@ -364,6 +437,9 @@ func (s Selector) MarshalText() ([]byte, error) { return []byte(s.String()), nil
 
 // UnmarshalText parses a selector like [ParseSelector]. On error s does not change.
 func (s *Selector) UnmarshalText(text []byte) error {
+	if s == nil {
+		return errNilTarget()
+	}
 	parsed, err := ParseSelector(string(text))
 	if err == nil {
 		*s = parsed
@@ -377,6 +453,9 @@ func (s *Selector) UnmarshalJSON(data []byte) error {
 	var object map[string]json.RawMessage
 	if json.Unmarshal(data, &object) == nil && len(object) == 0 {
 		return nil
+	}
+	if s == nil {
+		return errNilTarget()
 	}
 	var text string
 	if json.Unmarshal(data, &text) != nil {

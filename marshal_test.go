@@ -1,7 +1,9 @@
 package amqpjms
 
 import (
+	"encoding"
 	"encoding/json"
+	"encoding/xml"
 	"log/slog"
 	"math"
 	"math/rand/v2"
@@ -282,5 +284,57 @@ func TestSelectorJSON(t *testing.T) {
 		s := parseSelector(t, "before")
 		require.Equal(t, ok, json.Unmarshal([]byte(data), &s) == nil, data)
 		require.Equal(t, "before", s.String(), data)
+	}
+}
+
+func TestDecodingIntoEmbeddedNilPointer(t *testing.T) {
+	// encoding/json and encoding/xml look for promoted methods through a pointer to each of these.
+	for _, into := range []any{
+		&struct{ *Destination }{}, &struct{ *Peer }{}, &struct{ *DeliveryMode }{}, &struct{ *DestinationKind }{}, &struct{ *Selector }{},
+	} {
+		for _, text := range []string{`{"N":3}`, `""`, `1`} {
+			require.ErrorContains(t, json.Unmarshal([]byte(text), into), "embed a type of your own", "%s into %T", text, into)
+		}
+		require.ErrorContains(t, into.(encoding.TextUnmarshaler).UnmarshalText(nil), "embed a type of your own", "%T", into)
+		require.ErrorContains(t, xml.Unmarshal([]byte(`<r><Name>a</Name></r>`), into), "embed a type of your own", "%T", into)
+	}
+	require.ErrorContains(t, json.Unmarshal([]byte(`{}`), &struct{ *Opt[int] }{}), "embed a type of your own")
+}
+
+func TestXMLReadsWords(t *testing.T) {
+	var p Producer
+	require.NoError(t, xml.Unmarshal([]byte("<p><Peer>artemis</Peer><Destination>\n topic://news\n</Destination></p>"), &p))
+	require.Equal(t, Producer{Peer: Artemis(), Destination: Topic.Named("news")}, p)
+	var indented Producer
+	require.NoError(t, xml.Unmarshal(must(xml.MarshalIndent(p, "", " ")), &indented))
+	require.Equal(t, p, indented)
+
+	require.ErrorContains(t, xml.Unmarshal([]byte(`<p><Peer>artemiss</Peer></p>`), &p), "want one of artemis")
+	require.ErrorContains(t, xml.Unmarshal([]byte(`<p><Peer>artemis<CapTTL>true</CapTTL></Peer></p>`), &p), "not both")
+	require.Equal(t, Artemis(), p.Peer)
+}
+
+func TestJSONErrorsNameTheirCause(t *testing.T) {
+	wantValueError(t, json.Unmarshal([]byte(`{"kind":"topik"}`), new(Destination)),
+		`amqpjms: kind of destination "topik": want one of queue, topic, temporary-queue, temporary-topic`)
+	err := json.Unmarshal([]byte(`{"name":1}`), new(Destination))
+	require.ErrorAs(t, err, new(*json.UnmarshalTypeError))
+	require.NotContains(t, err.Error(), "embed")
+}
+
+func TestErrorsCutLongText(t *testing.T) {
+	long := strings.Repeat("7", 5000)
+	_, consumer := Consumer{Destination: Queue.Named(long), Durable: true}.Link(1)
+	_, unsupported := Consumer{Destination: Queue.Named(long), Browse: true, Peer: RabbitMQ()}.Link(1)
+	for name, err := range map[string]error{
+		"consumer":      consumer,
+		"unsupported":   unsupported,
+		"unknown field": json.Unmarshal([]byte(`{"`+long+`":1}`), new(Peer)),
+		"number":        json.Unmarshal([]byte(`{"Delay":`+long+`}`), new(Peer)),
+		"key":           Stamp{}.Apply(&amqp.Message{Annotations: amqp.Annotations{long: 1, amqp.Symbol(long): 1}}),
+	} {
+		if assert.Error(t, err, name) {
+			assert.Less(t, len(err.Error()), 300, name)
+		}
 	}
 }

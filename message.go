@@ -19,7 +19,8 @@ import (
 //
 // Methods change one part of a message, and replace maps and structs instead of writing to them, as
 // messages can share them. On error, of type *[ValueError], nothing changes. A [Producer] sets the
-// rest: message id, destination, times and header.
+// rest: message id, destination, times and header. A nil message is an error; do not pass one to a method
+// that returns none.
 type Editor struct {
 	// Peer is the broker that the message goes to. Set it: RabbitMQ 4 refuses a reply to an address
 	// without its prefix, and some SDKs of Azure Service Bus read text only in data.
@@ -78,6 +79,9 @@ func (e Editor) SetPlain(m *amqp.Message) { _ = e.setBody(m, PlainBody(), nil) }
 // setBody sets the body of m unless err is not nil. Content-type and content-encoding of m stay if
 // they fit the body.
 func (e *Editor) setBody(m *amqp.Message, b Body, err error) error {
+	if m == nil {
+		return errNilMessage()
+	}
 	if err == nil {
 		if p := m.Properties; p != nil && (p.ContentType != nil || p.ContentEncoding != nil) {
 			b.ContentType, b.ContentEncoding = b.contentTypeAfter(optional(p.ContentType).v, optional(p.ContentEncoding).v)
@@ -170,6 +174,9 @@ func deleteAnnotation(a amqp.Annotations, name string) {
 
 // SetReplyTo sets JMSReplyTo. The zero Destination removes it. Errors are those of [Peer.Address].
 func (e Editor) SetReplyTo(m *amqp.Message, d Destination) error {
+	if m == nil {
+		return errNilMessage()
+	}
 	address, err := e.Peer.Address(d)
 	if err != nil {
 		return err
@@ -191,6 +198,9 @@ func (e Editor) SetType(m *amqp.Message, jmsType Opt[string]) error {
 
 // editText is editProperties for a string field, whose text shares the allocation of the copy.
 func editText(m *amqp.Message, what string, text Opt[string], edit func(*amqp.MessageProperties, *string)) error {
+	if m == nil {
+		return errNilMessage()
+	}
 	err := checkText(what, text.v)
 	if !text.ok {
 		editProperties(m, func(p *amqp.MessageProperties) { edit(p, nil) })
@@ -244,6 +254,9 @@ func (e Editor) SetProperties(m *amqp.Message, properties map[string]any) error 
 }
 
 func (e *Editor) setProperties(m *amqp.Message, properties []Entry) error {
+	if m == nil {
+		return errNilMessage()
+	}
 	var fields *fieldSettings
 	var own map[string]any
 	for _, p := range properties {
@@ -320,6 +333,9 @@ func groupSequence(seq Opt[int32]) Opt[uint32] {
 // is for the fields JMSXDeliveryCount, JMSXUserID and JMS_AMQP_TYPED_ENCODING, and for names that
 // cannot be escaped.
 func (e Editor) RemoveProperty(m *amqp.Message, name string) error {
+	if m == nil {
+		return errNilMessage()
+	}
 	key, err := e.escaped(name)
 	if err != nil {
 		return err
@@ -372,7 +388,7 @@ func (e *Editor) checkedKey(name string, value any) (string, error) {
 	}
 	if !e.AnyPropertyName {
 		if err = CheckPropertyName(key); err != nil && strings.ContainsAny(key, "-.") {
-			err = setBy("see EscapePropertyName", err)
+			err = setBy("see EscapePropertyName; to keep the name, set Editor.AnyPropertyName, or in a Message wrap the value in ValueOf", err)
 		}
 	}
 	if e.AnyPropertyName || err != nil { // an identifier is valid text
@@ -446,6 +462,9 @@ func (p Producer) Prepare(m *amqp.Message, now time.Time) (Stamp, error) {
 // levels, Go types without an AMQP equivalent, some keys of annotations, and some arrays of int, long
 // and timestamp.
 func (s Stamp) Apply(m *amqp.Message) error {
+	if m == nil {
+		return errNilMessage()
+	}
 	body := bodyOf(m)
 	if err := s.ready(&body); err != nil {
 		return err

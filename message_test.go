@@ -18,6 +18,7 @@ import (
 	"github.com/amqpjms/amqpjms/internal/bench"
 	"github.com/amqpjms/amqpjms/internal/golden"
 	"github.com/amqpjms/amqpjms/internal/wire"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -232,7 +233,7 @@ func TestEditorErrors(t *testing.T) {
 		{property("p", time.UnixMilli(0)), `property "p" of type time.Time: ` + legal},
 		{property("p", amqp.UUID{}), `property "p" of type encoding.UUID: ` + legal},
 		{property("p", "\xff"), `property "p" "\xff": not valid UTF-8`},
-		{property("a-b", "v"), `property "a-b": '-' cannot be in a Java identifier (see EscapePropertyName)`},
+		{property("a-b", "v"), `property "a-b": '-' cannot be in a Java identifier (see EscapePropertyName; to keep the name, set Editor.AnyPropertyName, or in a Message wrap the value in ValueOf)`},
 		{property("JMSXGroupID", int32(7)), `JMSXGroupID 7: not a string`},
 		{property("JMSXGroupID", "\xff"), `JMSXGroupID "\xff": not valid UTF-8`},
 		{property("JMS_AMQP_CONTENT_TYPE", "text/pl\u00e4n"), `JMS_AMQP_CONTENT_TYPE "text/plän": not ASCII`},
@@ -1684,7 +1685,7 @@ func TestPropertyNames(t *testing.T) {
 		{Editor{}, "JMS_acme_x", "JMS_acme_x", ""},
 		{Editor{}, "JMS_AMQP_FOO", "JMS_AMQP_FOO", ""},
 		{Editor{}, "jmsx", "jmsx", ""},
-		{Editor{}, "a-b", "", "'-' cannot be in a Java identifier (see EscapePropertyName)"},
+		{Editor{}, "a-b", "", "'-' cannot be in a Java identifier (see EscapePropertyName; to keep the name, set Editor.AnyPropertyName, or in a Message wrap the value in ValueOf)"},
 		{Editor{}, "JMSXGroupID", "", "a field of the message, not an application property"},
 		{Editor{}, "JMS_AMQP_TTL", "", "a field of the message, not an application property"},
 		{Editor{}, "JMSXAppID", "", "JMS reserves names that start with JMS: use another name, or JMS_ and a vendor's name"},
@@ -1785,5 +1786,32 @@ func TestCopyingReadOnlyPropertiesNamesParts(t *testing.T) {
 	require.Equal(t, []string{"JMSXDeliveryCount", "JMSXUserID", "JMS_AMQP_TYPED_ENCODING"}, names)
 	for _, name := range names {
 		require.ErrorContains(t, Editor{}.SetProperty(new(amqp.Message), name, v.Property(name)), "View.Parts", name)
+	}
+}
+
+func TestNilMessageIsAnError(t *testing.T) {
+	var e Editor
+	for name, call := range map[string]func() error{
+		"Prepare":        func() error { _, err := Producer{}.Prepare(nil, sentAt()); return err },
+		"Apply":          func() error { return Stamp{}.Apply(nil) },
+		"Forward":        func() error { _, err := Forwarder{}.Forward(nil, sentAt()); return err },
+		"CheckMessage":   func() error { _, err := CheckMessage(nil, Peer{}); return err },
+		"AppendTo":       func() error { _, err := Change{}.AppendTo(nil, nil); return err },
+		"GroupKeyOf":     func() error { _, err := GroupKeyOf(nil, "p"); return err },
+		"SetText":        func() error { return e.SetText(nil, "") },
+		"SetReplyTo":     func() error { return e.SetReplyTo(nil, Destination{}) },
+		"SetType":        func() error { return e.SetType(nil, Some("t")) },
+		"SetProperty":    func() error { return e.SetProperty(nil, "p", true) },
+		"RemoveProperty": func() error { return e.RemoveProperty(nil, "p") },
+	} {
+		assert.NotPanics(t, func() { wantValueError(t, call(), "amqpjms: message nil: want a Message") }, name)
+	}
+}
+
+func TestForwardRefusesMixedBody(t *testing.T) {
+	data, sequence := [][]byte{{1}}, [][]any{{true}}
+	for _, m := range []*amqp.Message{{Data: data, Value: "x"}, {Data: data, Sequence: sequence}, {Sequence: sequence, Value: amqp.Null{}}} {
+		_, err := Forwarder{}.Forward(m, sentAt())
+		wantValueError(t, err, "amqpjms: body mixed sections: want one of Data, Sequences and Value")
 	}
 }
