@@ -113,6 +113,12 @@ func (p *Peer) servesForm(f DelayForm) bool {
 	return false
 }
 
+// A schedule is a request for later delivery in the spelling of ActiveMQ Classic or Artemis.
+type schedule struct {
+	name     string
+	property bool // an application property, not a message annotation
+}
+
 // servesSchedule is servesForm for a schedule. Artemis does not read its own spelling from AMQP.
 func (p *Peer) servesSchedule(s schedule) bool {
 	prefix := "x-opt-"

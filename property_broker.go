@@ -252,12 +252,6 @@ func (m *RawMessage) appendOutdated(annotations, properties []Entry, h history) 
 	return annotations, properties
 }
 
-// A schedule is a request for later delivery in the spelling of ActiveMQ Classic or Artemis.
-type schedule struct {
-	name     string
-	property bool // an application property, not a message annotation
-}
-
 // scheduleNames lacks the counts of repeats, which schedule nothing by themselves.
 var scheduleNames = [...]string{propertyScheduledDelay, "AMQ_SCHEDULED_PERIOD", "AMQ_SCHEDULED_CRON",
 	annotationPeriod, annotationCron, propertyScheduledTime}
