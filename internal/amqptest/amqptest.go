@@ -31,6 +31,9 @@ type Broker struct {
 	// IgnoresBegin reports whether a begin gets no answer. It may be nil.
 	IgnoresBegin func(connection, channel int) bool
 
+	// Node, if not nil, serves every address in place of the broker's queues and topics.
+	Node Node
+
 	// Redeliver returns a message as it goes back to its queue. failed is false if it was released, or
 	// modified without delivery-failed, and true if it was unsettled when its link ended. It may be nil.
 	Redeliver func(message []byte, failed bool) []byte
@@ -50,6 +53,7 @@ type Broker struct {
 	connections int
 	live        []*connection
 	made        int // number of temporary destinations created
+	nodeTimer   *time.Timer
 	frames      []Frame
 	logins      []Login
 	queues      map[string]*queue // by address

@@ -27,6 +27,22 @@ type connection struct {
 // Dial connects to the broker. Closing the connection ends it.
 func (b *Broker) Dial() net.Conn {
 	here, there := net.Pipe()
+	b.start(there)
+	return here
+}
+
+// Serve serves the connections of a listener, and returns when it is closed.
+func (b *Broker) Serve(l net.Listener) {
+	for {
+		socket, err := l.Accept()
+		if err != nil {
+			return
+		}
+		b.start(socket)
+	}
+}
+
+func (b *Broker) start(there net.Conn) {
 	b.mu.Lock()
 	c := &connection{broker: b, delivery: b.FirstDelivery, socket: there, number: b.connections, out: make(chan []byte, 1000), links: map[[2]uint32]*link{}}
 	b.connections++
@@ -50,12 +66,12 @@ func (b *Broker) Dial() net.Conn {
 		c.endSession(-1)
 		c.out = nil
 		b.live = slices.DeleteFunc(b.live, func(other *connection) bool { return other == c })
+		b.serveNode()
 		b.mu.Unlock()
 		close(out)
 		<-written
 		there.Close()
 	}()
-	return here
 }
 
 func (c *connection) serve(there net.Conn) {
@@ -94,6 +110,7 @@ var names = map[uint64]string{0x10: "open", 0x11: "begin", 0x12: "attach", 0x13:
 func (c *connection) frame(channel uint16, body []byte) bool {
 	c.broker.mu.Lock()
 	defer c.broker.mu.Unlock()
+	defer c.broker.serveNode()
 	r := wire.NewReader(body)
 	code, _ := r.Descriptor()
 	c.broker.frames = append(c.broker.frames, Frame{c.number, int(channel), names[code], body})
@@ -110,11 +127,12 @@ func (c *connection) frame(channel uint16, body []byte) bool {
 		}
 		c.write(channel, composite(0x11, []byte{0x60, byte(channel >> 8), byte(channel)}, wire.AppendUint(nil, 0), wire.AppendUint(nil, 1<<30), wire.AppendUint(nil, 1<<30)))
 	case 0x12:
-		c.attach(channel, fields)
+		c.attach(channel, body, fields)
 	case 0x13:
 		if l := c.links[[2]uint32{uint32(channel), number(at(fields, 4))}]; l != nil && len(at(fields, 4)) > 0 && l.Receiver && !l.detached {
 			l.credit = number(at(fields, 5)) + number(at(fields, 6)) - l.count
 			l.from.deliver()
+			l.serveNode()
 			if drain := at(fields, 8); len(drain) > 0 && drain[0] == 0x41 {
 				l.count += l.credit
 				l.credit = 0
@@ -161,7 +179,11 @@ func (c *connection) open(fields [][]byte) bool {
 		properties["product"] = wire.AppendString(nil, b.Product)
 	}
 	maps.Copy(properties, greeting.Properties)
-	c.write(0, composite(0x10, wire.AppendString(nil, "amqptest"), nil, nil, channelMax, nil, nil, nil, nil, nil, Fields(properties)))
+	var offers []byte
+	if greeting.Offers != "" {
+		offers = wire.AppendSymbol(nil, greeting.Offers)
+	}
+	c.write(0, composite(0x10, wire.AppendString(nil, "amqptest"), nil, nil, channelMax, nil, nil, nil, offers, nil, Fields(properties)))
 	if greeting.Close != nil {
 		c.write(0, composite(0x18, greeting.Close))
 		return false

@@ -22,6 +22,7 @@ func (b *Broker) Logins() []Login {
 
 // A Greeting changes the normal answer to an open.
 type Greeting struct {
+	Offers     string            // a capability, or ""
 	Properties map[string][]byte // more properties of the open, with encoded values
 	Close      []byte            // an encoded error for a close that follows the open; see Failure
 }
@@ -37,5 +38,5 @@ func Redirect(host string, port int) Greeting {
 }
 
 func refusal(condition string, info map[string][]byte) Greeting {
-	return Greeting{map[string][]byte{"amqp:connection-establishment-failed": wire.AppendBoolean(nil, true)}, Failure(condition, info)}
+	return Greeting{Properties: map[string][]byte{"amqp:connection-establishment-failed": wire.AppendBoolean(nil, true)}, Close: Failure(condition, info)}
 }

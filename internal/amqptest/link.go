@@ -15,6 +15,7 @@ type link struct {
 	conn      *connection
 	channel   uint16
 	from      *queue
+	node      Source // with a Broker.Node, which leaves from empty
 	credit    uint32
 	count     uint32 // deliveries
 	unsettled map[uint32]message
@@ -23,7 +24,7 @@ type link struct {
 	detached  bool   // by the broker, which waits for the answer
 }
 
-func (c *connection) attach(channel uint16, fields [][]byte) {
+func (c *connection) attach(channel uint16, encoded []byte, fields [][]byte) {
 	a := Attach{Name: text(at(fields, 0)), Handle: number(at(fields, 1)), Receiver: at(fields, 2)[0] == 0x41}
 	terminus, _ := fieldsOf(at(fields, 6))
 	if a.Receiver {
@@ -89,6 +90,9 @@ func (c *connection) attach(channel uint16, fields [][]byte) {
 	if a.Receiver {
 		l.from = c.source(a)
 		l.from.links = append(l.from.links, l)
+		if c.broker.Node != nil {
+			l.node = c.broker.Node.Attach(encoded)
+		}
 		return
 	}
 	if slices.ContainsFunc(a.Capabilities, isTopic) {
@@ -169,7 +173,9 @@ func (c *connection) disposition(channel uint16, fields [][]byte) {
 		for id := first; id-first <= last-first && l.channel == channel; id++ {
 			if m, ok := l.unsettled[id]; ok {
 				delete(l.unsettled, id)
-				if state == 0x26 || state == 0x27 || state == 0x25 && c.broker.RequeuesRejected {
+				if m.settle != nil {
+					m.settle(dispositionOf(state, details))
+				} else if state == 0x26 || state == 0x27 || state == 0x25 && c.broker.RequeuesRejected {
 					c.broker.takeBack(l.from, m, state == 0x25 || isTrue(at(details, 0)))
 				}
 			}
@@ -198,6 +204,10 @@ func (c *connection) detach(channel uint16, handle uint32, closed bool) {
 	}
 	q := l.from
 	q.links = slices.DeleteFunc(q.links, func(other *link) bool { return other == l })
+	if l.node != nil {
+		l.node.Close()
+		return
+	}
 	var ids []uint32
 	for id := range l.unsettled {
 		ids = append(ids, id)

@@ -18,13 +18,14 @@ type queue struct {
 
 // A message has a place, by which its queue is sorted.
 type message struct {
-	place int
-	body  []byte
+	place  int
+	body   []byte
+	settle func(Disposition) // if it comes from a Node
 }
 
 func (q *queue) add(body []byte) {
 	q.count++
-	q.messages = append(q.messages, message{q.count, body})
+	q.messages = append(q.messages, message{place: q.count, body: body})
 	q.deliver()
 }
 
@@ -41,6 +42,11 @@ func (b *Broker) takeBack(q *queue, m message, failed bool) {
 }
 
 func (b *Broker) publish(address string, message []byte) {
+	if b.Node != nil {
+		b.Node.Publish(message)
+		b.serveNode()
+		return
+	}
 	if queues, ok := b.topics[address]; ok {
 		for _, q := range queues {
 			q.add(message)
