@@ -73,6 +73,9 @@ type Groups[M any] struct {
 	consumers slab.Pool[*GroupConsumer[M]]
 	selective []*GroupConsumer[M] // consumers that can reject messages, in any order
 	log       feed.Log[candidate] // free messages; empty without readers
+	verdicts  slab.Marks          // of selective consumers, tagged with sequence numbers
+
+	browsing browseIndex
 }
 
 // # How it works
@@ -287,9 +290,32 @@ func (g *Groups[M]) Refuse(r Ref) bool {
 	}
 	if c := g.consumer(msg.holder); c != nil && !msg.gone {
 		c.makeSelective()
-		c.judge(r.index, false)
+		c.verdicts.Set(r.index, r.sequence, verdictRefused)
 	}
 	return g.settleOrRelease(r, true)
+}
+
+// Recheck makes consumers call accept again for a message that has changed, such as in its
+// JMSXDeliveryCount. Call it before the message returns, so that its group's owner is not judged by
+// the old result. The message keeps its place and group, and a Refuse stays in force. The cost is
+// linear in the number of consumers that can reject messages. Recheck returns false if the message
+// is not in the queue.
+func (g *Groups[M]) Recheck(r Ref) bool {
+	msg := g.get(r)
+	if msg == nil || msg.gone {
+		return false
+	}
+	for _, c := range g.selective {
+		if v := c.verdicts.Get(r.index, r.sequence); v == verdictAccepted || v == verdictRejected {
+			c.verdicts.Set(r.index, r.sequence, verdictUnknown)
+		}
+	}
+	if g.isFree(r.index) {
+		g.publish(r.index) // for consumers that have passed it
+	} else if msg.group != 0 {
+		g.applyRules(msg.group)
+	}
+	return true
 }
 
 // MarkPending marks a held message as accepted in an open transaction. It stays held until the
@@ -487,7 +513,8 @@ func (g *Groups[M]) Waiting(k GroupKey) iter.Seq2[Ref, M] {
 
 // Messages iterates over the waiting messages in order, as a browser sees them. It takes time
 // linear in the number of groups to start, and logarithmic for each message. The loop can remove
-// the current message, but must not change anything else.
+// the current message, but must not change anything else. To pause and resume, use
+// [Groups.MessagesAfter].
 func (g *Groups[M]) Messages() iter.Seq2[Ref, M] {
 	return func(yield func(Ref, M) bool) {
 		var next feed.Heap[candidate] // the next of each list and tree
@@ -536,7 +563,7 @@ type GroupConsumer[M any] struct {
 	selective   bool
 	selectiveAt int                                       // index in Groups.selective
 	accept      func(M) bool                              // nil if only Refuse rejects messages
-	verdicts    []*[slab.Size]uint64                      // by message: twice its sequence number, plus 1 if rejected
+	verdicts    slab.Column                               // in Groups.verdicts
 	judged      struct{ free, ungrouped groupMessage[M] } // how far it has checked these trees of Groups
 	logRead     uint64                                    // how far it has read Groups.log
 	candidates  feed.Heap[candidate]                      // free messages before judged, checked only when first
@@ -545,11 +572,10 @@ type GroupConsumer[M any] struct {
 // Open adds a consumer. If accept is not nil, the consumer gets only messages for which it returns
 // true, as with [Selector.Matches]. While a rejected message waits, it gets no later one of the
 // group. accept is called at most once for each message, by any method, so its result must not
-// change: a selector must use the JMSXDeliveryCount that the message had when added. To have a
-// message checked again with a new count, Settle it, and Add it at its old place with Compare.
+// change without a call of [Groups.Recheck].
 //
-// Each result takes 8 bytes, and each free message up to 9 more. With Compare, a consumer can keep
-// up to two messages alive that have left the queue.
+// The results take 16 bytes a message for every 32 such consumers, and each free message up to 9
+// more. With Compare, a consumer can keep up to two messages alive that have left the queue.
 func (g *Groups[M]) Open(accept func(M) bool) *GroupConsumer[M] {
 	number, at := g.consumers.Take()
 	c := &GroupConsumer[M]{g: g, number: number, open: true, accept: accept}
@@ -639,6 +665,7 @@ func (c *GroupConsumer[M]) Close() (returned int) {
 	}
 	g := c.g
 	if c.selective { // it need not read what it returns itself
+		g.verdicts.Close(c.verdicts)
 		last := len(g.selective) - 1
 		g.selective[c.selectiveAt] = g.selective[last]
 		g.selective[c.selectiveAt].selectiveAt = c.selectiveAt
@@ -744,6 +771,9 @@ func (g *Groups[M]) own(n uint32, c *GroupConsumer[M]) {
 func (g *Groups[M]) enqueue(i uint32) (first bool) {
 	msg := g.messages.At(i)
 	g.waiting++
+	if g.browsing.changesLeft != 0 {
+		g.updateBrowseIndex(i, true)
+	}
 	if msg.group == 0 {
 		msg.state = msgUngrouped
 		g.insert(&g.ungrouped, i, msg.sequence, false)
@@ -780,6 +810,9 @@ func (g *Groups[M]) enqueue(i uint32) (first bool) {
 func (g *Groups[M]) dequeue(i uint32) {
 	msg := g.messages.At(i)
 	g.waiting--
+	if g.browsing.changesLeft != 0 {
+		g.updateBrowseIndex(i, false)
+	}
 	if msg.state == msgUngrouped {
 		g.remove(&g.ungrouped, i, msg.sequence, false)
 		return
@@ -883,11 +916,9 @@ func (g *Groups[M]) forgetMessage(i uint32) { g.messages.Give(i, g.slabFreed) }
 // that no longer exist.
 func (g *Groups[M]) slabFreed(n int) {
 	for _, c := range g.selective { // others keep nothing
-		if n < len(c.verdicts) {
-			c.verdicts[n] = nil
-		}
 		c.trim()
 	}
+	g.verdicts.Free(n)
 	g.log.Trim(g.freeLen())
 }
 
@@ -1075,9 +1106,18 @@ func (c *GroupConsumer[M]) makeSelective() {
 	if !c.selective {
 		c.selective, c.selectiveAt = true, len(c.g.selective)
 		c.g.selective = append(c.g.selective, c)
+		c.verdicts = c.g.verdicts.Open()
 		c.startOver()
 	}
 }
+
+// A consumer's verdict on a message.
+const (
+	verdictUnknown  slab.Mark = iota
+	verdictAccepted           // by accept
+	verdictRejected           // by accept
+	verdictRefused            // by Refuse, which Recheck does not undo
+)
 
 // accepts reports whether the consumer accepts a message.
 func (c *GroupConsumer[M]) accepts(i uint32) bool {
@@ -1085,33 +1125,18 @@ func (c *GroupConsumer[M]) accepts(i uint32) bool {
 		return true
 	}
 	msg := c.g.messages.At(i)
-	if part := int(i / slab.Size); part < len(c.verdicts) && c.verdicts[part] != nil {
-		if v := c.verdicts[part][i%slab.Size]; v>>1 == msg.sequence {
-			return v&1 == 0
+	v := c.verdicts.Get(i, msg.sequence)
+	if v == verdictUnknown {
+		if c.accept == nil {
+			return true
 		}
+		v = verdictRejected
+		if c.accept(msg.m) {
+			v = verdictAccepted
+		}
+		c.verdicts.Set(i, msg.sequence, v)
 	}
-	if c.accept == nil {
-		return true
-	}
-	ok := c.accept(msg.m)
-	c.judge(i, ok)
-	return ok
-}
-
-// judge records whether the consumer accepts a message.
-func (c *GroupConsumer[M]) judge(i uint32, ok bool) {
-	part := int(i / slab.Size)
-	for len(c.verdicts) <= part {
-		c.verdicts = append(c.verdicts, nil)
-	}
-	if c.verdicts[part] == nil {
-		c.verdicts[part] = new([slab.Size]uint64)
-	}
-	v := c.g.messages.At(i).sequence << 1
-	if !ok {
-		v |= 1
-	}
-	c.verdicts[part][i%slab.Size] = v
+	return v == verdictAccepted
 }
 
 // before reports whether a goes before b in the queue. The zero groupMessage goes before all.

@@ -2349,7 +2349,7 @@ func TestGroupsMemory(t *testing.T) {
 			return nil
 		}},
 		{"waiting, in its own group", false, 34 + 8 + 182, add(many)},
-		{"waiting, ungrouped, rejected by a consumer", false, 39 + 8 + 8 + 9, func(g *Groups[uint64]) any {
+		{"waiting, ungrouped, rejected by a consumer", false, 39 + 8 + 16 + 9, func(g *Groups[uint64]) any {
 			c := g.Open(func(uint64) bool { return false })
 			add(0)(g)
 			c.Ready()

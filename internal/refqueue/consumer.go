@@ -1,0 +1,169 @@
+package refqueue
+
+import (
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+)
+
+// A Consumer is a link that receives from a queue, or browses it.
+type Consumer struct {
+	q          *Queue
+	selects    func(*message) bool              // nil without a selector
+	member     *amqpjms.GroupConsumer[*message] // nil for a browser
+	browsed    *message                         // the last message that a browser has passed
+	preSettled bool
+	closed     bool
+}
+
+// A Delivery is a message to send to a consumer.
+type Delivery struct {
+	Encoded []byte
+	Ref     amqpjms.Ref // to settle it; zero for a browser or a pre-settled link
+}
+
+// Attach adds a consumer for a link as [amqpjms.ParseAttach] reads it. A malformed selector is an
+// error, which the broker answers with amqp:invalid-field.
+func (q *Queue) Attach(link amqpjms.Link) (*Consumer, error) {
+	selector, err := amqpjms.ParseSelector(link.Selector)
+	if err != nil {
+		return nil, err
+	}
+	c := &Consumer{q: q, preSettled: link.PreSettled}
+	if link.Selector != "" {
+		reader := amqpjms.Consumer{NodeDefault: q.options.NodeDefault}
+		c.selects = func(m *message) bool {
+			return selector.Matches(reader.ViewRaw(q.parse(m), time.UnixMilli(m.arrived)))
+		}
+	}
+	if link.Distribution == "copy" {
+		c.browsed = &message{} // its zero Ref is the start of the queue
+	} else {
+		c.member = q.groups.Open(c.selects)
+	}
+	return c, nil
+}
+
+// Next returns the consumer's next message, and false if there is none for it now.
+func (c *Consumer) Next(now time.Time) (Delivery, bool) {
+	if c.closed {
+		return Delivery{}, false
+	}
+	c.q.Advance(now)
+	if c.member == nil {
+		return c.browse(now)
+	}
+	m, ref, ok := c.member.Next()
+	if !ok {
+		return Delivery{}, false
+	}
+	encoded := c.q.outgoing(m, now)
+	m.acquired = true
+	if c.preSettled {
+		c.q.consume(m)
+		return Delivery{Encoded: encoded}, true
+	}
+	return Delivery{Encoded: encoded, Ref: ref}, true
+}
+
+// browse returns a copy of the next waiting message, whoever owns its group.
+func (c *Consumer) browse(now time.Time) (Delivery, bool) {
+	for _, m := range c.q.groups.MessagesAfter(c.browsed.ref, c.browsed) {
+		c.browsed = m
+		if c.selects == nil || c.selects(m) {
+			return Delivery{Encoded: c.q.outgoing(m, now)}, true
+		}
+	}
+	return Delivery{}, false
+}
+
+// Settle applies the outcome of a delivery. It returns false and does nothing if the consumer no
+// longer holds the message, or has accepted it in a transaction.
+func (c *Consumer) Settle(ref amqpjms.Ref, outcome amqpjms.Outcome) bool {
+	q, m := c.q, c.unsettled(ref)
+	if m == nil {
+		return false
+	}
+	switch outcome {
+	case amqpjms.Accepted:
+		q.consume(m)
+	case amqpjms.Rejected:
+		q.consume(m)
+		if q.options.DeadLetter != nil {
+			q.options.DeadLetter(m.encoded)
+		}
+	case amqpjms.Released:
+		q.groups.Release(ref)
+	case amqpjms.ModifiedUndeliverableHere:
+		q.countFailure(m)
+		q.groups.Refuse(ref)
+	default: // ModifiedFailed, which is also the default outcome of a JMS link
+		q.countFailure(m)
+		q.groups.Release(ref)
+	}
+	return true
+}
+
+// unsettled returns a message that awaits the consumer's outcome, or nil.
+func (c *Consumer) unsettled(ref amqpjms.Ref) *message {
+	m, holder, _ := c.q.groups.Get(ref)
+	if holder == nil || holder != c.member || m.pending {
+		return nil
+	}
+	return m
+}
+
+// Close ends a consumer whose link was closed or whose connection was lost. The application may
+// have seen its unsettled messages, so each counts as a failed delivery.
+func (c *Consumer) Close() {
+	c.closed = true
+	if c.member == nil {
+		return
+	}
+	for _, m := range c.member.Held() {
+		if !m.pending { // otherwise its transaction decides
+			c.q.countFailure(m)
+		}
+	}
+	c.member.Close()
+}
+
+// A Transaction holds accepted messages, of any queues, until it ends. The zero Transaction is open
+// and empty, and so is one that has ended.
+type Transaction struct {
+	accepted []accepted
+}
+
+type accepted struct {
+	q *Queue
+	m *message
+}
+
+// Accept accepts a delivery in the transaction. It returns false where [Consumer.Settle] does.
+func (t *Transaction) Accept(c *Consumer, ref amqpjms.Ref) bool {
+	m := c.unsettled(ref)
+	if m == nil {
+		return false
+	}
+	m.pending = c.q.groups.MarkPending(ref)
+	t.accepted = append(t.accepted, accepted{c.q, m})
+	return true
+}
+
+// Commit removes the accepted messages from their queues.
+func (t *Transaction) Commit() {
+	for _, a := range t.accepted {
+		a.q.consume(a.m)
+	}
+	t.accepted = nil
+}
+
+// Rollback returns the accepted messages to their places, each with a failed delivery.
+func (t *Transaction) Rollback() {
+	for _, a := range t.accepted {
+		a.m.pending = false
+		a.q.countFailure(a.m)
+		a.q.groups.Release(a.m.ref)
+	}
+	t.accepted = nil
+}

@@ -1,0 +1,182 @@
+// Package refqueue is a broker's queue, for the author of a broker or plugin to copy. It uses only
+// the public API of amqpjms, keeps messages as bytes in memory, and never decodes a body.
+//
+// The caller owns the sockets, the credit and the clock, and makes all calls under one lock. After
+// each change, and at the time that [Queue.Advance] returns, it calls [Consumer.Next] for the
+// consumers that have credit.
+package refqueue
+
+import (
+	"cmp"
+	"math"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+)
+
+// Options describes a queue. The zero Options is a FIFO queue without groups.
+type Options struct {
+	Groups       amqpjms.GroupArguments
+	Priorities   bool                 // a higher JMSPriority goes first
+	LastValueKey string               // a message replaces the one with the same value of this property
+	NodeDefault  amqpjms.DeliveryMode // of messages that do not say whether they are durable
+
+	// DeadLetter, if not nil, gets the messages that consumers reject.
+	DeadLetter func(encoded []byte)
+}
+
+// A Queue holds messages until they are consumed, replaced or expired.
+type Queue struct {
+	options  Options
+	groups   *amqpjms.Groups[*message]     // messages that are due
+	timers   timers                        // messages that are delayed or can expire
+	latest   map[amqpjms.GroupKey]*message // by last value
+	arrivals uint64
+	raw      amqpjms.RawMessage // the message parsed last; too large to keep for each
+}
+
+// never is the expiration of a message that has none.
+const never = math.MaxInt64
+
+// A message is a delayed, waiting or held message. Times are in milliseconds since 1970.
+type message struct {
+	place     uint64 // in order of arrival
+	priority  uint8
+	acquired  bool  // a consumer has had it
+	pending   bool  // accepted in an open transaction
+	timer     int32 // index in Queue.timers, or -1
+	wake      int64 // when its timer ends
+	arrived   int64
+	expires   int64
+	encoded   []byte
+	ref       amqpjms.Ref // zero while it is delayed
+	group     amqpjms.GroupKey
+	lastValue amqpjms.GroupKey
+}
+
+// inQueueOrder compares places too, so that a delayed message keeps the place of its arrival.
+func inQueueOrder(a, b *message) int {
+	return cmp.Or(cmp.Compare(b.priority, a.priority), cmp.Compare(a.place, b.place))
+}
+
+// New returns an empty queue.
+func New(o Options) *Queue {
+	q := &Queue{options: o, latest: map[amqpjms.GroupKey]*message{}}
+	order := amqpjms.GroupOptions[*message]{Compare: inQueueOrder, DefaultGroup: o.Groups.DefaultGroup}
+	if o.Groups.Shared && o.Groups.Header != "" {
+		q.groups = amqpjms.NewShared(order)
+	} else {
+		q.groups = amqpjms.NewAssigned(order)
+	}
+	return q
+}
+
+// Publish adds a message that arrives now, and keeps encoded. After an error the queue is
+// unchanged, and the broker rejects the message.
+func (q *Queue) Publish(encoded []byte, now time.Time) error {
+	if err := q.raw.Parse(encoded); err != nil {
+		return err
+	}
+	delay, err := q.raw.DelayRequest(now)
+	if err != nil {
+		return err
+	}
+	expires, err := q.raw.Expiration(now) // only on arrival, or a ttl would start again
+	if err != nil {
+		return err
+	}
+	m := &message{encoded: encoded, arrived: now.UnixMilli(), expires: cmp.Or(expires, never), timer: -1}
+	if m.group, err = q.groups.Key(&q.raw, q.options.Groups.Header); err != nil {
+		return err
+	}
+	if m.lastValue, err = q.raw.GroupKey(q.options.LastValueKey); err != nil {
+		return err
+	}
+	if q.options.Priorities {
+		m.priority = uint8(q.raw.Header.JMSPriority())
+	}
+	q.arrivals++
+	m.place = q.arrivals
+
+	if !m.lastValue.IsZero() { // on arrival, or a delayed message would replace a newer one
+		if old := q.latest[m.lastValue]; old != nil {
+			q.remove(old)
+		}
+		q.latest[m.lastValue] = m
+	}
+	if delay.Due(now) {
+		q.admit(m)
+	} else {
+		q.timers.start(m, min(delay.Time, m.expires))
+	}
+	return nil
+}
+
+// Advance admits the messages that are due and removes those that have expired. It returns when it
+// has more to do, or the zero Time.
+func (q *Queue) Advance(now time.Time) (next time.Time) {
+	for len(q.timers) > 0 {
+		switch m := q.timers[0]; {
+		case m.wake > now.UnixMilli():
+			return time.UnixMilli(m.wake)
+		case m.wake == m.expires:
+			q.remove(m)
+		default:
+			q.timers.stop(m)
+			q.admit(m)
+		}
+	}
+	return time.Time{}
+}
+
+// admit lets consumers have a message.
+func (q *Queue) admit(m *message) {
+	m.ref, _ = q.groups.Add(m, m.group)
+	if m.expires != never {
+		q.timers.start(m, m.expires)
+	}
+}
+
+// remove takes a message out of the queue for good. A consumer that holds it can still settle it.
+func (q *Queue) remove(m *message) {
+	q.groups.Remove(m.ref)
+	q.timers.stop(m)
+	if q.latest[m.lastValue] == m {
+		delete(q.latest, m.lastValue)
+	}
+}
+
+// consume ends the last delivery of a held message.
+func (q *Queue) consume(m *message) {
+	q.groups.Settle(m.ref)
+	q.remove(m)
+}
+
+// countFailure counts a failed delivery of a held message. Call it before the message returns.
+func (q *Queue) countFailure(m *message) {
+	raw := q.parse(m)
+	m.encoded = withHeader(raw, raw.Header.CountDelivery(q.options.NodeDefault))
+	q.groups.Recheck(m.ref) // selectors can read JMSXDeliveryCount
+}
+
+// outgoing returns a message as it is sent now: with an explicit durable, and the ttl that is left.
+func (q *Queue) outgoing(m *message, now time.Time) []byte {
+	raw := q.parse(m)
+	header, _ := raw.Header.LowerTTL(now.Sub(time.UnixMilli(m.arrived)), q.options.NodeDefault)
+	if m.acquired {
+		header.FirstAcquirer = amqpjms.Opt[bool]{}
+	}
+	return withHeader(raw, header)
+}
+
+// parse returns the sections of a message. They are valid until the next call.
+func (q *Queue) parse(m *message) *amqpjms.RawMessage {
+	_ = q.raw.Parse(m.encoded) // Publish has checked it
+	return &q.raw
+}
+
+// withHeader returns a copy of a message with another header.
+func withHeader(raw *amqpjms.RawMessage, h amqpjms.Header) []byte {
+	const longestHeader = 20
+	return append(h.AppendTo(make([]byte, 0, longestHeader+len(raw.Rest))), raw.Rest...)
+}

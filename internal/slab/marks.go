@@ -1,0 +1,108 @@
+package slab
+
+import (
+	"math"
+	"math/bits"
+	"slices"
+)
+
+// A Mark is a number from 0 to 3 that a [Column] keeps for a value of a [Pool].
+type Mark uint8
+
+// Marks is a table with a row for each value of a [Pool], and a [Column] for each user. A row has a
+// tag, which must change when the pool reuses the number; its marks are then 0 again.
+//
+// Up to 32 columns share a sheet. That takes 16 bytes a row in the slabs where it has a mark. The
+// zero Marks has no columns.
+type Marks struct {
+	sheets []*sheet
+}
+
+// A set of columns is a uint64 that has both bits of each, at their place in row.marks.
+type sheet struct {
+	open  uint64 // columns in use
+	pages []page // by slab
+}
+
+type page struct {
+	rows    *[Size]row // nil if written is empty
+	written uint64     // columns that may have marks here
+}
+
+type row struct{ tag, marks uint64 }
+
+// A Column has the marks of one user.
+type Column struct {
+	sheet *sheet
+	bits  uint64 // its two bits
+}
+
+// lowBits has the lower bit of each column.
+const lowBits = 0x5555555555555555
+
+// Open returns a column whose marks are all 0.
+func (m *Marks) Open() Column {
+	at := slices.IndexFunc(m.sheets, func(s *sheet) bool { return s.open != math.MaxUint64 })
+	if at < 0 {
+		at, m.sheets = len(m.sheets), append(m.sheets, new(sheet))
+	}
+	s := m.sheets[at]
+	c := Column{s, 3 << bits.TrailingZeros64(^s.open)}
+	s.open |= c.bits
+	return c
+}
+
+// Close frees a column, in time linear in the number of slabs.
+func (m *Marks) Close(c Column) {
+	if c.sheet.open &^= c.bits; c.sheet.open == 0 {
+		m.sheets = slices.DeleteFunc(m.sheets, func(s *sheet) bool { return s == c.sheet })
+		return
+	}
+	for n := range c.sheet.pages {
+		if p := &c.sheet.pages[n]; p.written == c.bits {
+			*p = page{}
+		} else if p.written&c.bits != 0 {
+			p.written &^= c.bits
+			for i := range p.rows {
+				p.rows[i].marks &^= c.bits
+			}
+		}
+	}
+}
+
+// Free drops the rows of a slab.
+func (m *Marks) Free(slab int) {
+	for _, s := range m.sheets {
+		if slab < len(s.pages) {
+			s.pages[slab] = page{}
+		}
+	}
+}
+
+// Get returns the mark of value i.
+func (c Column) Get(i uint32, tag uint64) Mark {
+	if n, pages := int(i/Size), c.sheet.pages; n < len(pages) && pages[n].rows != nil {
+		if r := &pages[n].rows[i%Size]; r.tag == tag {
+			return Mark(r.marks >> (bits.TrailingZeros64(c.bits) & 63) & 3)
+		}
+	}
+	return 0
+}
+
+// Set sets the mark of value i.
+func (c Column) Set(i uint32, tag uint64, mark Mark) {
+	n, s := int(i/Size), c.sheet
+	for len(s.pages) <= n {
+		s.pages = append(s.pages, page{})
+	}
+	p := &s.pages[n]
+	if p.rows == nil {
+		p.rows = new([Size]row)
+	}
+	p.written |= c.bits
+	r, marks := &p.rows[i%Size], uint64(mark)*lowBits&c.bits
+	if r.tag == tag {
+		marks |= r.marks &^ c.bits
+	}
+	*r = row{tag, marks}
+}
