@@ -69,6 +69,9 @@ func (h history) outdates(p *brokerProperty) bool { return h&p.staleAfter != 0 }
 
 // outdatesName is outdates for any name, with brokerProperties or brokerAnnotations.
 func (h history) outdatesName(table []brokerProperty, name string) bool {
+	if h == 0 {
+		return false
+	}
 	for i := range table {
 		if p := &table[i]; p.name == name {
 			return h.outdates(p)
@@ -200,8 +203,23 @@ func (m *RawMessage) mentions(name string) bool {
 	return at >= 0 && bytes.Contains(m.ApplicationProperties[at:], []byte(name))
 }
 
-// history returns the history of a message that is sent with a stamp.
+// mayBeStale reports whether the message has a property of staleInAnySend.
+func (m *Message) mayBeStale() bool {
+	for i := range m.Properties {
+		for j := range staleInAnySend() {
+			if m.Properties[i].Name == brokerProperties[j].name {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// history returns the history of a message that is sent with a stamp, or 0 if nothing in it can be stale.
 func (m *Message) history(s *Stamp) history {
+	if !m.mayBeStale() {
+		return 0
+	}
 	return traces{
 		property: func(name string) Value {
 			if i := slices.IndexFunc(m.Properties, func(p Entry) bool { return p.Name == name && !p.absent() }); i >= 0 {
