@@ -150,8 +150,11 @@ func (h Header) Explicit(nodeDefault DeliveryMode) Header {
 }
 
 // CountDelivery returns the header after another failed delivery: with delivery-count plus one, at
-// most 2^32-1, and an explicit mode, as in [Header.Explicit].
+// most 2^32-1, and an explicit mode, as in [Header.Explicit]. A first-acquirer of true becomes false.
 func (h Header) CountDelivery(nodeDefault DeliveryMode) Header {
+	if h.FirstAcquirer.Or(false) {
+		h.FirstAcquirer = Some(false) // [amqp 3.2.1] a link has acquired the message
+	}
 	if n := h.DeliveryCount.Or(0); n < math.MaxUint32 {
 		h.DeliveryCount = Some(n + 1)
 	}

@@ -129,8 +129,8 @@ func TestCountDelivery(t *testing.T) {
 	}{
 		{"unset", Header{}, ModeUnset, Header{Mode: NonPersistent, DeliveryCount: Some[uint32](1)}},
 		{"0", Header{DeliveryCount: Some[uint32](0)}, Persistent, Header{Mode: Persistent, DeliveryCount: Some[uint32](1)}},
-		{"other fields unchanged", Header{Persistent, Some[uint8](0), Some[uint32](0), Some(true), Some[uint32](7)}, ModeUnset,
-			Header{Persistent, Some[uint8](0), Some[uint32](0), Some(true), Some[uint32](8)}},
+		{"first-acquirer ends, other fields unchanged", Header{Persistent, Some[uint8](0), Some[uint32](0), Some(true), Some[uint32](7)}, ModeUnset,
+			Header{Persistent, Some[uint8](0), Some[uint32](0), Some(false), Some[uint32](8)}},
 		{"above JMS's maximum", Header{Mode: NonPersistent, DeliveryCount: Some[uint32](1 << 31)}, Persistent,
 			Header{Mode: NonPersistent, DeliveryCount: Some[uint32](1<<31 + 1)}},
 		{"2^32-2", Header{DeliveryCount: Some[uint32](math.MaxUint32 - 1)}, ModeUnset,
