@@ -73,7 +73,7 @@ type Groups[M any] struct {
 	consumers slab.Pool[*GroupConsumer[M]]
 	selective []*GroupConsumer[M] // consumers that can reject messages, in any order
 	log       feed.Log[candidate] // free messages; empty without readers
-	verdicts  slab.Marks          // of selective consumers, tagged with sequence numbers
+	verdicts  slab.Marks          // of selective consumers
 
 	browsing browseIndex
 }
@@ -290,7 +290,7 @@ func (g *Groups[M]) Refuse(r Ref) bool {
 	}
 	if c := g.consumer(msg.holder); c != nil && !msg.gone {
 		c.makeSelective()
-		c.verdicts.Set(r.index, r.sequence, verdictRefused)
+		c.verdicts.Set(r.index, verdictRefused)
 	}
 	return g.settleOrRelease(r, true)
 }
@@ -306,8 +306,8 @@ func (g *Groups[M]) Recheck(r Ref) bool {
 		return false
 	}
 	for _, c := range g.selective {
-		if v := c.verdicts.Get(r.index, r.sequence); v == verdictAccepted || v == verdictRejected {
-			c.verdicts.Set(r.index, r.sequence, verdictUnknown)
+		if v := c.verdicts.Get(r.index); v == verdictAccepted || v == verdictRejected {
+			c.verdicts.Set(r.index, verdictUnknown)
 		}
 	}
 	if g.isFree(r.index) {
@@ -574,8 +574,9 @@ type GroupConsumer[M any] struct {
 // group. accept is called at most once for each message, by any method, so its result must not
 // change without a call of [Groups.Recheck].
 //
-// The results take 16 bytes a message for every 32 such consumers, and each free message up to 9
-// more. With Compare, a consumer can keep up to two messages alive that have left the queue.
+// The results take 8 bytes a message for every 32 such consumers, which are cleared when the
+// message leaves. Each free message takes up to 9 more. With Compare, a consumer can keep up to two
+// messages alive that have left the queue.
 func (g *Groups[M]) Open(accept func(M) bool) *GroupConsumer[M] {
 	number, at := g.consumers.Take()
 	c := &GroupConsumer[M]{g: g, number: number, open: true, accept: accept}
@@ -910,7 +911,10 @@ func (g *Groups[M]) endHold(i uint32, back bool) (n uint32) {
 }
 
 // forgetMessage drops a message that is neither waiting nor held.
-func (g *Groups[M]) forgetMessage(i uint32) { g.messages.Give(i, g.slabFreed) }
+func (g *Groups[M]) forgetMessage(i uint32) {
+	g.verdicts.Clear(i)
+	g.messages.Give(i, g.slabFreed)
+}
 
 // slabFreed frees what selective consumers keep for a slab of g.messages, and for free messages
 // that no longer exist.
@@ -1124,19 +1128,18 @@ func (c *GroupConsumer[M]) accepts(i uint32) bool {
 	if !c.selective {
 		return true
 	}
-	msg := c.g.messages.At(i)
-	v := c.verdicts.Get(i, msg.sequence)
-	if v == verdictUnknown {
-		if c.accept == nil {
-			return true
-		}
-		v = verdictRejected
-		if c.accept(msg.m) {
-			v = verdictAccepted
-		}
-		c.verdicts.Set(i, msg.sequence, v)
+	if v := c.verdicts.Get(i); v != verdictUnknown {
+		return v == verdictAccepted
 	}
-	return v == verdictAccepted
+	if c.accept == nil {
+		return true
+	}
+	if c.accept(c.g.messages.At(i).m) {
+		c.verdicts.Set(i, verdictAccepted)
+		return true
+	}
+	c.verdicts.Set(i, verdictRejected)
+	return false
 }
 
 // before reports whether a goes before b in the queue. The zero groupMessage goes before all.

@@ -484,6 +484,20 @@ func (q *naive) next(c *naiveConsumer) *naiveItem {
 	return nil
 }
 
+// after returns the first waiting message that follows last, which may be nil or have left.
+func (q *naive) after(last *naiveItem) *naiveItem {
+	for _, m := range q.queue {
+		order := 0
+		if last != nil && q.compare != nil {
+			order = q.compare(last.item, m.item)
+		}
+		if !m.held && (last == nil || cmp.Or(order, last.id-m.id) < 0) {
+			return m
+		}
+	}
+	return nil
+}
+
 // rules applies the rules of ownership to the state of all groups.
 func (q *naive) rules() {
 	for k, s := range q.states() {
@@ -648,6 +662,9 @@ type beside struct {
 	items     []*naiveItem
 	keys      []GroupKey
 	log       []string
+
+	changes  map[int]int   // by id: how often the color that consumers see has changed
+	browsers [3]*naiveItem // the last message of each, or nil
 }
 
 type besideConsumer struct {
@@ -741,7 +758,7 @@ func (b *beside) step(op byte, arg int) {
 		}
 		r, m = b.refs[i], b.items[i]
 	}
-	switch op & 127 % 20 {
+	switch op & 127 % 23 {
 	default: // 0 to 4
 		v := item{id: len(b.refs), rank: arg / 8 % 4, colour: arg / 32 % 3}
 		log("%d: add rank %d colour %d group %v", v.id, v.rank, v.colour, key)
@@ -798,7 +815,7 @@ func (b *beside) step(op byte, arg int) {
 		asked := map[int]int{}
 		var accept func(item) bool
 		if mask := arg % 8; mask != 7 { // the colors that it accepts
-			n.takes = func(v item) bool { return mask>>v.colour&1 != 0 }
+			n.takes = func(v item) bool { return mask>>((v.colour+b.changes[v.id])%3)&1 != 0 }
 			accept = func(v item) bool { asked[v.id]++; return n.takes(v) }
 		}
 		log("consumer %d: open, colours %03b", len(b.consumers), arg%8)
@@ -818,6 +835,42 @@ func (b *beside) step(op byte, arg int) {
 			log("unassign %v", key)
 			same("unassign", b.g.Unassign(key), b.n.unassign(key))
 		}
+	case 20, 21:
+		log("%d: change color and recheck", b.id(m))
+		queued := slices.Contains(b.n.queue, m) && !m.gone
+		if queued {
+			if b.changes == nil {
+				b.changes = map[int]int{}
+			}
+			b.changes[m.id]++
+			for _, c := range b.consumers {
+				same("accept was called at most once", c.asked[m.id] <= 1, true)
+				delete(c.asked, m.id)
+			}
+			b.n.rules()
+		}
+		same("recheck", b.g.Recheck(r), queued)
+	case 22:
+		last, credit := &b.browsers[arg%3], 1+arg/3%4
+		log("browse %d after %d", credit, b.id(*last))
+		from, v := Ref{}, item{}
+		if *last != nil {
+			from, v = b.refs[(*last).id], (*last).item
+		}
+		for r, v := range b.g.MessagesAfter(from, v) {
+			*last = b.n.after(*last)
+			same("browse", v.id, b.id(*last))
+			same("browse: ref", r, b.refs[v.id])
+			if arg >= 192 {
+				b.step(0, arg) // the loop may change the queue
+				b.step(15, credit)
+			}
+			if credit--; credit == 0 {
+				return
+			}
+		}
+		same("after the end of browsing", b.id(b.n.after(*last)), -1)
+		*last = nil
 	}
 }
 
@@ -1183,10 +1236,10 @@ func TestBigGroupsBesideNaive(t *testing.T) {
 				op(0, 0, 0, 0, 5, 10, 12, 15)
 			}
 			for range 200 {
-				op(0, 1, 2, 3, 5, 6, 7, 10, 128+12, 128+13, 128+14, 15, 16, 18, 19)
+				op(0, 1, 2, 3, 5, 6, 7, 10, 128+12, 128+13, 128+14, 15, 16, 18, 19, 20, 128+20, 22)
 			}
 			for range 1200 { // mostly takes and settles
-				op(5, 5, 5, 128+10, 128+10, 128+10, 128+11, 12, 15, 15, 15, 15, 15, 16, 19)
+				op(5, 5, 5, 128+10, 128+10, 128+10, 128+11, 12, 15, 15, 15, 15, 15, 16, 19, 20, 22)
 			}
 			runBeside(t, data)
 		})
@@ -2184,6 +2237,11 @@ func TestGroupsCompareContradicts(t *testing.T) {
 			seen++
 		}
 		require.LessOrEqual(t, seen, len(left))
+		seen = 0
+		for range g.MessagesAfter(Ref{}, 0) {
+			seen++
+			require.LessOrEqual(t, seen, len(left))
+		}
 		for range 300 {
 			for _, c := range []*GroupConsumer[int]{c, picky} {
 				if m, r, ok := c.Next(); ok && rnd.IntN(2) == 0 {
@@ -2294,6 +2352,62 @@ func TestGroupsBurst(t *testing.T) {
 }
 
 // heapInUse returns the number of bytes in use.
+// A browser that resumes after each message, while the queue changes, makes few comparisons. Its
+// index is dropped when it stops, and built again when it goes on.
+func TestGroupsBrowsingCost(t *testing.T) {
+	const n = 4096
+	compared := 0
+	g := NewShared(GroupOptions[int]{Compare: func(a, b int) int { compared++; return a - b }})
+	for i, k := range groupNames(n) {
+		g.Add(i, k)
+	}
+	change := func() {
+		r, _ := g.Add(-1, GroupKey{})
+		g.Remove(r)
+	}
+	var r Ref
+	var m int
+	for want := range n {
+		if want == n/2 {
+			before := compared
+			for range n {
+				change()
+			}
+			require.Zero(t, g.browsing)
+			compared = before
+		}
+		for r, m = range g.MessagesAfter(r, m) {
+			break
+		}
+		require.Equal(t, want, m)
+		change()
+	}
+	require.Less(t, compared, 100*n)
+}
+
+// Messages leave a priority queue from all over its memory, so that each consumer has verdicts
+// everywhere.
+func TestGroupsMemoryOfManySelectors(t *testing.T) {
+	const messages, consumers = 50_000, 100
+	keys, rnd := groupNames(100), rand.New(rand.NewPCG(1, 9))
+	g := NewShared(GroupOptions[int]{Compare: func(a, b int) int { return a%10 - b%10 }})
+	for i := range messages {
+		g.Add(rnd.Int(), keys[i%len(keys)])
+	}
+	before := heapInUse()
+	var all [consumers]*GroupConsumer[int]
+	for i := range all {
+		all[i] = g.Open(func(m int) bool { return m/10%consumers == i })
+	}
+	for i := 0; g.Counts().Waiting > messages*9/10; i++ {
+		_, r, _ := all[i%consumers].Next()
+		g.Settle(r)
+	}
+	const verdicts, candidates = 4 * 8, 16 // bytes for each message
+	require.Less(t, heapInUse()-before, messages*(verdicts+candidates))
+	runtime.KeepAlive(g)
+}
+
 func heapInUse() int {
 	var m runtime.MemStats
 	runtime.GC()
@@ -2349,7 +2463,7 @@ func TestGroupsMemory(t *testing.T) {
 			return nil
 		}},
 		{"waiting, in its own group", false, 34 + 8 + 182, add(many)},
-		{"waiting, ungrouped, rejected by a consumer", false, 39 + 8 + 16 + 9, func(g *Groups[uint64]) any {
+		{"waiting, ungrouped, rejected by a consumer", false, 39 + 8 + 8 + 9, func(g *Groups[uint64]) any {
 			c := g.Open(func(uint64) bool { return false })
 			add(0)(g)
 			c.Ready()

@@ -9,36 +9,31 @@ import (
 // A Mark is a number from 0 to 3 that a [Column] keeps for a value of a [Pool].
 type Mark uint8
 
-// Marks is a table with a row for each value of a [Pool], and a [Column] for each user. A row has a
-// tag, which must change when the pool reuses the number; its marks are then 0 again.
+// Marks is a table with a row for each value of a [Pool], and a [Column] for each user.
 //
-// Up to 32 columns share a sheet. That takes 16 bytes a row in the slabs where it has a mark. The
+// Up to 32 columns share a sheet. That takes 8 bytes a row in the slabs where it has a mark. The
 // zero Marks has no columns.
 type Marks struct {
 	sheets []*sheet
 }
 
-// A set of columns is a uint64 that has both bits of each, at their place in row.marks.
+// A set of columns is a uint64 that has both bits of each, at their place in a row.
 type sheet struct {
 	open  uint64 // columns in use
 	pages []page // by slab
 }
 
 type page struct {
-	rows    *[Size]row // nil if written is empty
-	written uint64     // columns that may have marks here
+	rows    *[Size]uint64 // nil if written is empty
+	written uint64        // columns that may have marks here
 }
-
-type row struct{ tag, marks uint64 }
 
 // A Column has the marks of one user.
 type Column struct {
 	sheet *sheet
 	bits  uint64 // its two bits
+	shift uint8  // of the lower one
 }
-
-// lowBits has the lower bit of each column.
-const lowBits = 0x5555555555555555
 
 // Open returns a column whose marks are all 0.
 func (m *Marks) Open() Column {
@@ -47,7 +42,8 @@ func (m *Marks) Open() Column {
 		at, m.sheets = len(m.sheets), append(m.sheets, new(sheet))
 	}
 	s := m.sheets[at]
-	c := Column{s, 3 << bits.TrailingZeros64(^s.open)}
+	shift := uint8(bits.TrailingZeros64(^s.open))
+	c := Column{s, 3 << shift, shift}
 	s.open |= c.bits
 	return c
 }
@@ -64,8 +60,17 @@ func (m *Marks) Close(c Column) {
 		} else if p.written&c.bits != 0 {
 			p.written &^= c.bits
 			for i := range p.rows {
-				p.rows[i].marks &^= c.bits
+				p.rows[i] &^= c.bits
 			}
+		}
+	}
+}
+
+// Clear sets all marks of value i to 0, in time linear in the number of sheets.
+func (m *Marks) Clear(i uint32) {
+	for _, s := range m.sheets {
+		if n := int(i / Size); n < len(s.pages) && s.pages[n].rows != nil {
+			s.pages[n].rows[i%Size] = 0
 		}
 	}
 }
@@ -80,29 +85,24 @@ func (m *Marks) Free(slab int) {
 }
 
 // Get returns the mark of value i.
-func (c Column) Get(i uint32, tag uint64) Mark {
+func (c *Column) Get(i uint32) Mark {
 	if n, pages := int(i/Size), c.sheet.pages; n < len(pages) && pages[n].rows != nil {
-		if r := &pages[n].rows[i%Size]; r.tag == tag {
-			return Mark(r.marks >> (bits.TrailingZeros64(c.bits) & 63) & 3)
-		}
+		return Mark(pages[n].rows[i%Size] >> (c.shift % 64) & 3)
 	}
 	return 0
 }
 
 // Set sets the mark of value i.
-func (c Column) Set(i uint32, tag uint64, mark Mark) {
+func (c *Column) Set(i uint32, mark Mark) {
 	n, s := int(i/Size), c.sheet
 	for len(s.pages) <= n {
 		s.pages = append(s.pages, page{})
 	}
 	p := &s.pages[n]
 	if p.rows == nil {
-		p.rows = new([Size]row)
+		p.rows = new([Size]uint64)
 	}
 	p.written |= c.bits
-	r, marks := &p.rows[i%Size], uint64(mark)*lowBits&c.bits
-	if r.tag == tag {
-		marks |= r.marks &^ c.bits
-	}
-	*r = row{tag, marks}
+	row := &p.rows[i%Size]
+	*row = *row&^c.bits | uint64(mark)<<(c.shift%64)
 }
