@@ -75,8 +75,8 @@ func TestMemoryOfAWaitingMessage(t *testing.T) {
 	require.LessOrEqual(t, bytes, float64(mostBytes))
 }
 
-// BenchmarkBacklog compares 1,000,000 messages with 100,000, by the fastest run of each, and fails
-// beyond mostGrowth or mostBytes.
+// BenchmarkBacklog compares 1,000,000 messages with 100,000, and fails beyond mostGrowth or
+// mostBytes. Ten small runs surround each large one, so that other processes disturb both alike.
 func BenchmarkBacklog(b *testing.B) {
 	b.Run("assigned", func(b *testing.B) { benchmarkBacklog(b, assigned) })
 	b.Run("shared", func(b *testing.B) { benchmarkBacklog(b, shared) })
@@ -84,16 +84,14 @@ func BenchmarkBacklog(b *testing.B) {
 
 func benchmarkBacklog(b *testing.B, strategy bool) {
 	const small, large = 100_000, 1_000_000
-	var fastest [2][3]time.Duration
+	mean := map[int]*[3]float64{small: {}, large: {}} // nanoseconds of each step, times b.N
 	var bytes float64
 	for b.Loop() {
-		for size, n := range []int{small, large} {
+		for _, n := range []int{small, small, small, small, small, large, small, small, small, small, small} {
 			took, each := addBrowseDrain(b, strategy, n)
 			bytes = max(bytes, each)
 			for step, d := range took {
-				if best := &fastest[size][step]; *best == 0 || d < *best {
-					*best = d
-				}
+				mean[n][step] += float64(d) * float64(n) / large
 			}
 		}
 	}
@@ -106,7 +104,7 @@ func benchmarkBacklog(b *testing.B, strategy bool) {
 	b.ReportMetric(0, "ns/op")
 	report(bytes, mostBytes, "B/message")
 	for step, name := range []string{"add", "browse", "drain"} {
-		b.ReportMetric(float64(fastest[1][step])/large, name+"-ns/message")
-		report(float64(fastest[1][step])/float64(fastest[0][step]), mostGrowth, name+"-growth")
+		b.ReportMetric(mean[large][step]/large/float64(b.N), name+"-ns/message")
+		report(mean[large][step]/mean[small][step], mostGrowth, name+"-growth")
 	}
 }

@@ -9,9 +9,9 @@ import (
 // A Consumer is a link that receives from a queue, or browses it.
 type Consumer struct {
 	q          *Queue
-	selects    func(*message) bool              // nil without a selector
-	member     *amqpjms.GroupConsumer[*message] // nil for a browser
-	browsed    *message                         // the last message that a browser has passed
+	selects    func(entry) bool              // nil without a selector
+	member     *amqpjms.GroupConsumer[entry] // nil for a browser
+	browsed    entry                         // the last message that a browser has passed
 	preSettled bool
 	closed     bool
 }
@@ -32,12 +32,12 @@ func (q *Queue) Attach(link amqpjms.Link) (*Consumer, error) {
 	c := &Consumer{q: q, preSettled: link.PreSettled}
 	if link.Selector != "" {
 		reader := amqpjms.Consumer{NodeDefault: q.options.NodeDefault}
-		c.selects = func(m *message) bool {
-			return selector.Matches(reader.ViewRaw(q.parse(m), time.UnixMilli(m.arrived)))
+		c.selects = func(e entry) bool {
+			return selector.Matches(reader.ViewRaw(q.parse(e.message), time.UnixMilli(e.arrived)))
 		}
 	}
 	if link.Distribution == "copy" {
-		c.browsed = &message{} // its zero Ref is the start of the queue
+		c.browsed.message = &message{} // its zero Ref is the start of the queue
 	} else {
 		c.member = q.groups.Open(c.selects)
 	}
@@ -53,14 +53,14 @@ func (c *Consumer) Next(now time.Time) (Delivery, bool) {
 	if c.member == nil {
 		return c.browse(now)
 	}
-	m, ref, ok := c.member.Next()
+	e, ref, ok := c.member.Next()
 	if !ok {
 		return Delivery{}, false
 	}
-	encoded := c.q.outgoing(m, now)
-	m.acquired = true
+	encoded := c.q.outgoing(e.message, now)
+	e.acquired = true
 	if c.preSettled {
-		c.q.consume(m)
+		c.q.consume(e.message)
 		return Delivery{Encoded: encoded}, true
 	}
 	return Delivery{Encoded: encoded, Ref: ref}, true
@@ -68,10 +68,10 @@ func (c *Consumer) Next(now time.Time) (Delivery, bool) {
 
 // browse returns a copy of the next waiting message, whoever owns its group.
 func (c *Consumer) browse(now time.Time) (Delivery, bool) {
-	for _, m := range c.q.groups.MessagesAfter(c.browsed.ref, c.browsed) {
-		c.browsed = m
-		if c.selects == nil || c.selects(m) {
-			return Delivery{Encoded: c.q.outgoing(m, now)}, true
+	for _, e := range c.q.groups.MessagesAfter(c.browsed.ref, c.browsed) {
+		c.browsed = e
+		if c.selects == nil || c.selects(e) {
+			return Delivery{Encoded: c.q.outgoing(e.message, now)}, true
 		}
 	}
 	return Delivery{}, false
@@ -106,11 +106,11 @@ func (c *Consumer) Settle(ref amqpjms.Ref, outcome amqpjms.Outcome) bool {
 
 // unsettled returns a message that awaits the consumer's outcome, or nil.
 func (c *Consumer) unsettled(ref amqpjms.Ref) *message {
-	m, holder, _ := c.q.groups.Get(ref)
-	if holder == nil || holder != c.member || m.pending {
+	e, holder, _ := c.q.groups.Get(ref)
+	if holder == nil || holder != c.member || e.pending {
 		return nil
 	}
-	return m
+	return e.message
 }
 
 // Close ends a consumer whose link was closed or whose connection was lost. The application may
@@ -120,9 +120,9 @@ func (c *Consumer) Close() {
 	if c.member == nil {
 		return
 	}
-	for _, m := range c.member.Held() {
-		if !m.pending { // otherwise its transaction decides
-			c.q.countFailure(m)
+	for _, e := range c.member.Held() {
+		if !e.pending { // otherwise its transaction decides
+			c.q.countFailure(e.message)
 		}
 	}
 	c.member.Close()

@@ -28,7 +28,7 @@ type Options struct {
 // A Queue holds messages until they are consumed, replaced or expired.
 type Queue struct {
 	options  Options
-	groups   *amqpjms.Groups[*message]     // messages that are due
+	groups   *amqpjms.Groups[entry]        // messages that are due
 	timers   timers                        // messages that are delayed or can expire
 	latest   map[amqpjms.GroupKey]*message // by last value
 	arrivals uint64
@@ -40,12 +40,11 @@ const never = math.MaxInt64
 
 // A message is a delayed, waiting or held message. Times are in milliseconds since 1970.
 type message struct {
-	place     uint64 // in order of arrival
-	priority  uint8
-	acquired  bool  // a consumer has had it
-	pending   bool  // accepted in an open transaction
-	timer     int32 // index in Queue.timers, or -1
-	wake      int64 // when its timer ends
+	place     uint64 // by priority in the top four bits, then by arrival
+	acquired  bool   // a consumer has had it
+	pending   bool   // accepted in an open transaction
+	timer     int32  // index in Queue.timers, or -1
+	wake      int64  // when its timer ends
 	arrived   int64
 	expires   int64
 	encoded   []byte
@@ -54,15 +53,18 @@ type message struct {
 	lastValue amqpjms.GroupKey
 }
 
-// inQueueOrder compares places too, so that a delayed message keeps the place of its arrival.
-func inQueueOrder(a, b *message) int {
-	return cmp.Or(cmp.Compare(b.priority, a.priority), cmp.Compare(a.place, b.place))
+// An entry is a message in Groups. It repeats the place, so that comparing follows no pointer.
+type entry struct {
+	place uint64
+	*message
 }
+
+func inQueueOrder(a, b entry) int { return cmp.Compare(a.place, b.place) }
 
 // New returns an empty queue.
 func New(o Options) *Queue {
 	q := &Queue{options: o, latest: map[amqpjms.GroupKey]*message{}}
-	order := amqpjms.GroupOptions[*message]{Compare: inQueueOrder, DefaultGroup: o.Groups.DefaultGroup}
+	order := amqpjms.GroupOptions[entry]{Compare: inQueueOrder, DefaultGroup: o.Groups.DefaultGroup}
 	if o.Groups.Shared && o.Groups.Header != "" {
 		q.groups = amqpjms.NewShared(order)
 	} else {
@@ -92,11 +94,11 @@ func (q *Queue) Publish(encoded []byte, now time.Time) error {
 	if m.lastValue, err = q.raw.GroupKey(q.options.LastValueKey); err != nil {
 		return err
 	}
-	if q.options.Priorities {
-		m.priority = uint8(q.raw.Header.JMSPriority())
-	}
 	q.arrivals++
-	m.place = q.arrivals
+	m.place = q.arrivals // a delayed message keeps the place of its arrival
+	if q.options.Priorities {
+		m.place |= uint64(9-q.raw.Header.JMSPriority()) << 60
+	}
 
 	if !m.lastValue.IsZero() { // on arrival, or a delayed message would replace a newer one
 		if old := q.latest[m.lastValue]; old != nil {
@@ -131,7 +133,7 @@ func (q *Queue) Advance(now time.Time) (next time.Time) {
 
 // admit lets consumers have a message.
 func (q *Queue) admit(m *message) {
-	m.ref, _ = q.groups.Add(m, m.group)
+	m.ref, _ = q.groups.Add(entry{m.place, m}, m.group)
 	if m.expires != never {
 		q.timers.start(m, m.expires)
 	}
