@@ -57,7 +57,8 @@ func (g *Groups[M]) buildBrowseIndex() {
 			waiting = append(waiting, i)
 		}
 	}
-	slices.SortFunc(waiting, func(i, j uint32) int {
+	// This sort merges, and so compares little if the pool has long runs in order of arrival.
+	slices.SortStableFunc(waiting, func(i, j uint32) int {
 		switch {
 		case i == j:
 			return 0
