@@ -25,7 +25,7 @@ import (
 func TestReferenceQueue(t *testing.T) {
 	scenarios, seeds := writtenQueueScenarios(t), uint64(54)
 	if os.Getenv("AMQPJMS_LONG") != "" {
-		seeds *= 10
+		seeds = 300
 	}
 	for seed := range seeds {
 		scenarios = append(scenarios, randomQueueScenario(t, seed))
