@@ -28,15 +28,15 @@ func queueDeviations() []string {
 type queueModel struct {
 	scenario   queueScenario
 	deviations []string
-	ticks      int
 	messages   []*modelMessage // in queue order, including those that are gone
+	arrivals   []*modelMessage // the same in order of sending
 	consumers  map[string]*modelConsumer
 	assigned   map[string]*modelConsumer // by group
 }
 
 type modelMessage struct {
 	queueStep
-	sent     int // in ticks
+	age      int // in ticks
 	failures int
 	holder   *modelConsumer
 	replaced bool
@@ -89,7 +89,7 @@ func (q *queueModel) has(deviation string) bool { return slices.Contains(q.devia
 func (q *queueModel) play(s queueStep) (got []string) {
 	switch c := q.consumers[s.Name]; s.Op {
 	case "send":
-		q.send(&modelMessage{queueStep: s, sent: q.ticks})
+		q.send(&modelMessage{queueStep: s})
 	case "open":
 		q.consumers[s.Name] = &modelConsumer{selector: s.Selector}
 	case "get":
@@ -103,7 +103,7 @@ func (q *queueModel) play(s queueStep) (got []string) {
 		got = q.take(c, 1)
 	case "browse":
 		for _, m := range q.messages {
-			if q.waits(m) && q.wants(&modelConsumer{selector: s.Selector}, m) {
+			if m.waits() && q.wants(&modelConsumer{selector: s.Selector}, m) {
 				got = append(got, m.String())
 			}
 		}
@@ -132,24 +132,24 @@ func (q *queueModel) send(m *modelMessage) {
 	for _, old := range q.messages {
 		if q.scenario.is("last-value") && m.Key != "" && old.Key == m.Key && !old.replaced {
 			old.replaced = true
-			old.gone = old.gone || q.due(old) || !q.has(staleLastValue)
+			old.gone = old.gone || old.due() || !q.has(staleLastValue)
 		}
 	}
-	q.messages = append(q.messages, m)
+	q.messages, q.arrivals = append(q.messages, m), append(q.arrivals, m)
 	if q.scenario.is("priorities") {
 		slices.SortStableFunc(q.messages, func(a, b *modelMessage) int { return b.Priority - a.Priority })
 	}
 }
 
 func (q *queueModel) tick() {
-	q.ticks++
-	for _, m := range q.messages {
-		if m.sent+m.TTL == q.ticks {
+	for _, m := range q.arrivals {
+		if m.age++; m.age == m.TTL {
 			m.gone = true
 			if q.has(groupRemoval) {
 				m.holder = nil
 			}
 		}
+		q.freeRefusedGroups()
 	}
 }
 
@@ -159,7 +159,7 @@ func (q *queueModel) take(c *modelConsumer, most int) (got []string) {
 	for _, m := range q.messages {
 		owner := cmp.Or(q.assigned[m.Group], q.holder(m.Group), c)
 		switch {
-		case len(got) == most || !q.waits(m) || m.Group != "" && (owner != c || blocked[m.Group]):
+		case len(got) == most || !m.waits() || m.Group != "" && (owner != c || blocked[m.Group]):
 		case !q.wants(c, m):
 			blocked[m.Group] = !q.has(groupOvertaken)
 		default:
@@ -195,7 +195,7 @@ func (q *queueModel) settle(c *modelConsumer, s queueStep) {
 // freeRefusedGroups takes a group from an owner that holds none of it and does not want its first message.
 func (q *queueModel) freeRefusedGroups() {
 	for group, owner := range q.assigned {
-		first := slices.IndexFunc(q.messages, func(m *modelMessage) bool { return m.Group == group && q.waits(m) })
+		first := slices.IndexFunc(q.messages, func(m *modelMessage) bool { return m.Group == group && m.waits() })
 		if first >= 0 && !q.wants(owner, q.messages[first]) && q.holder(group) == nil && !q.has(groupOvertaken) {
 			delete(q.assigned, group)
 		}
@@ -211,11 +211,11 @@ func (q *queueModel) holder(group string) *modelConsumer {
 	return nil
 }
 
-func (q *queueModel) waits(m *modelMessage) bool {
-	return !m.gone && m.holder == nil && q.due(m)
+func (m *modelMessage) waits() bool {
+	return !m.gone && m.holder == nil && m.due()
 }
 
-func (q *queueModel) due(m *modelMessage) bool { return m.sent+m.Delay <= q.ticks }
+func (m *modelMessage) due() bool { return m.age >= m.Delay }
 
 func (q *queueModel) wants(c *modelConsumer, m *modelMessage) bool {
 	if q.has(jmsxNames) && strings.HasPrefix(c.selector, "JMSX") {

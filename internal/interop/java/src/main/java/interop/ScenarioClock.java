@@ -24,7 +24,7 @@ final class ScenarioClock {
         this.checkTimes = checkTimes;
     }
 
-    /** Returns the milliseconds until so many ticks have passed. */
+    /** Returns the milliseconds until so many ticks have passed. The spans of one tick end in the order of these calls. */
     long span(int ticks) throws Late {
         if (ticks == 0) {
             return 0;
@@ -36,7 +36,7 @@ final class ScenarioClock {
         long end = lastTick + ticks * tickMillis;
         pending.putIfAbsent(end, end);
         check();
-        return end - now;
+        return pending.get(end) + 1 - now;
     }
 
     /** Notes that the broker has a message with this span, which it may count from the arrival. */
