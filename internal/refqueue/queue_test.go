@@ -254,3 +254,15 @@ func TestImportsOnlyThePublicAPI(t *testing.T) {
 	require.NoError(t, err)
 	require.NotContains(t, strings.Join(p.Imports, " "), "internal")
 }
+
+// If c were admitted before b, the owner would reject the first message of its group, and lose it.
+func TestDelaysThatEndTogetherKeepTheOwner(t *testing.T) {
+	b := newBroker(t, assigned, sent{body: "a", group: "g"})
+	owner, other := b.consumer("article IS NULL"), b.consumer("")
+	b.gets(owner, "a/1")
+	owner.Settle(b.refs["a"], amqpjms.Accepted)
+	b.send(sent{body: "ungrouped", delay: 5}, sent{body: "b", group: "g", delay: 5}, sent{body: "c", group: "g", article: "x", delay: 5})
+	b.now = 5
+	b.gets(other, "ungrouped/1")
+	b.gets(owner, "b/1")
+}

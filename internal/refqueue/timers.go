@@ -16,8 +16,17 @@ func (t *timers) stop(m *message) {
 	}
 }
 
-func (t timers) Len() int           { return len(t) }
-func (t timers) Less(i, j int) bool { return t[i].wake < t[j].wake }
+func (t timers) Len() int { return len(t) }
+
+// Less puts delays that end together in queue order, ahead of expirations, because the first waiting
+// message decides whether an owner keeps its group.
+func (t timers) Less(i, j int) bool {
+	a, b := t[i], t[j]
+	if a.wake != b.wake {
+		return a.wake < b.wake
+	}
+	return a.wake != a.expires && (b.wake == b.expires || a.place < b.place)
+}
 
 func (t timers) Swap(i, j int) {
 	t[i], t[j] = t[j], t[i]
