@@ -81,9 +81,9 @@ func (c *sendCounts) add(n int, result error) {
 
 // A monitor follows one call of Consume over all its attaches.
 type monitor struct {
-	from                      Consumer
-	handled, retried, givenUp atomic.Int64
-	run                       atomic.Pointer[workRun] // nil between attaches
+	from Consumer
+	workTally
+	run atomic.Pointer[workRun] // nil between attaches
 
 	mu  sync.Mutex // guards the fields below
 	err error      // why the consumer is not attached
@@ -118,8 +118,8 @@ func (r *workRun) describe(s *ConsumerStatus) {
 	r.mu.Lock()
 	defer r.mu.Unlock() // not unlock, which may log
 	s.Held = r.held
-	for _, since := range r.running {
-		s.Busy = max(s.Busy, time.Since(since))
+	for j := range r.running {
+		s.Busy = max(s.Busy, time.Since(j.since))
 	}
 	switch still := time.Since(r.progressed); {
 	case r.lost:

@@ -38,7 +38,7 @@ func TestClientConsumeDoesNotOvertakeDroppedMessage(t *testing.T) {
 		for range 2 {
 			_, err := s.view(open.Receiver.Prefetched())
 			require.Error(t, err)
-			require.Zero(t, s.failed(t.Context(), &delivery{err: err}, err), "no outcome")
+			require.Zero(t, s.failed(t.Context(), []*work{{err: err}}, err), "no outcome")
 		}
 	})
 }

@@ -99,9 +99,9 @@ func (w *Workers) run(ctx context.Context, link workSource, handle func(context.
 	if handle == nil {
 		return invalid("workers: handler", "nil", "want a function")
 	}
-	r := newWorkRun(w, w, link, window.Fixed(w.Held))
-	r.handle = func(ctx context.Context, v View) (Outcome, error) {
-		o, err := handle(ctx, v)
+	r := newWorkRun(w, w, link, window.Fixed(w.Held), 1)
+	r.handle = func(ctx context.Context, part []*work) (Outcome, error) {
+		o, err := handle(ctx, part[0].view)
 		if err == nil && o > ModifiedUndeliverableHere {
 			err = invalid("outcome", strconv.Itoa(int(o)), "want 1 to 5")
 		}
@@ -156,7 +156,8 @@ func (w *Workers) view(m *amqp.Message) (View, error) { return w.Consumer.View(m
 
 func (w *Workers) stalled() { w.stalls.Add(1) }
 
-func (w *Workers) failed(ctx context.Context, d *delivery, err error) decision {
+func (w *Workers) failed(ctx context.Context, part []*work, err error) decision {
+	d := part[0]
 	if d.err == nil && d.retries < w.Retries {
 		return tryAgain()
 	}
@@ -181,7 +182,7 @@ func (w *Workers) failed(ctx context.Context, d *delivery, err error) decision {
 }
 
 // log returns the logger for a message. It cuts the id, whose length the sender chooses.
-func (w *Workers) log(d *delivery) *slog.Logger {
+func (w *Workers) log(d *work) *slog.Logger {
 	id, _ := d.view.MessageID()
 	return cmp.Or(w.Logger, slog.Default()).With("source", w.Consumer.Destination.String(), "id", fmt.Sprintf("%.200s", id.JMSMessageID()))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/amqpjms/amqpjms/internal/window"
@@ -20,20 +21,20 @@ const (
 
 // A workFlow is the part of a run that decides when to ask for messages. The run's lock guards it.
 type workFlow struct {
-	window          *window.Window
-	held, bytes     int       // received and not settled
-	credit          int       // unused credit of the link
-	retrying, paced int       // of the held messages
-	progressed      time.Time // when a message was last settled, or none was held
-	flowed          time.Time // when credit was last issued or used
-	draining        bool      // issue no more credit
-	widening        *time.Timer
-	caring          *time.Timer
+	window                    *window.Window
+	held, bytes               int       // received and not settled
+	credit                    int       // unused credit of the link
+	handling, retrying, paced int       // of the held messages
+	progressed                time.Time // when a message was last settled, or none was held
+	flowed                    time.Time // when credit was last issued or used
+	draining                  bool      // issue no more credit
+	widening                  *time.Timer
+	caring                    *time.Timer
 }
 
 // load describes the held messages. r.mu is held.
 func (r *workRun) load() window.Load {
-	return window.Load{Held: r.held, Bytes: r.bytes, Active: len(r.running), Paced: r.paced, Idle: r.queue.free > 0}
+	return window.Load{Held: r.held, Bytes: r.bytes, Active: r.handling + len(r.queue.filling.works), Paced: r.paced, Idle: r.queue.free > 0}
 }
 
 // issueCredit asks for as many messages as the window has room for. It waits until that at least
@@ -44,7 +45,8 @@ func (r *workRun) issueCredit() error {
 	}
 	load := r.load()
 	r.full = load.Idle && r.held >= r.window.Limit(load)
-	if room := r.window.Size(load) - r.held - r.credit; room > 0 && room >= r.credit {
+	size := min(r.window.Size(load)-r.paced, r.tally.left()) + r.paced
+	if room := size - r.held - r.credit; room > 0 && room >= r.credit {
 		r.credit, r.flowed = r.credit+room, time.Now()
 		return r.link.IssueCredit(uint32(room))
 	}
@@ -58,26 +60,69 @@ func (r *workRun) issueCredit() error {
 }
 
 // arrived counts a received message. r.mu is held.
-func (r *workRun) arrived(j *work) {
-	if r.flowed = time.Now(); r.held == 0 {
-		r.progressed = r.flowed
+func (r *workRun) arrived(w *work) {
+	if r.flowed = w.arrived; r.held == 0 {
+		r.progressed = w.arrived
 	}
-	r.credit, r.held, r.bytes = r.credit-1, r.held+1, r.bytes+j.size
-	r.window.Arrived(window.Arrival{Bytes: j.size, Delivery: j.count, Grouped: !j.key.IsZero()})
+	w.overtakes = r.load().Waiting() > 0 && (w.key.IsZero() || r.queue.groups.Owner(w.key) == nil)
+	r.credit, r.held, r.bytes = r.credit-1, r.held+1, r.bytes+w.size
+	r.window.Arrived(window.Arrival{Bytes: w.size, Delivery: w.count, Grouped: !w.key.IsZero()})
 	if r.window.Careful() && r.caring == nil {
 		r.caring = r.after(window.CareLimit, r.window.EndCare)
 	}
 }
 
-// settled counts a message that is no longer held. r.mu is held.
-func (r *workRun) settled(d *delivery) {
-	r.held, r.bytes = r.held-1, r.bytes-d.size
-	if d.retries > 0 {
-		r.retrying--
+// measure lets the window grow after a call of the handler that has succeeded. r.mu is held.
+func (r *workRun) measure(part []*work, took time.Duration) {
+	if w := part[0]; w.err == nil && w.decision.step == stepSettle {
+		r.window.Succeeded(len(part), took)
+		if w.overtakes {
+			r.window.Widen()
+		}
 	}
-	if d.paced {
-		r.paced--
+}
+
+// settled counts messages that are no longer held, unless settling them failed. r.mu is held.
+func (r *workRun) settled(works []*work, err error) {
+	if err != nil {
+		r.lose(err)
+		return
 	}
+	for _, w := range works {
+		r.held, r.bytes = r.held-1, r.bytes-w.size
+		if w.failing {
+			r.retrying--
+		}
+		switch {
+		case w.paced: // it was counted when it first returned
+			r.paced--
+		case w.decision.step != stepSettle:
+		case w.err == nil:
+			r.tally.handled.Add(1)
+		default:
+			r.tally.givenUp.Add(1)
+		}
+	}
+	if r.progressed = time.Now(); r.tally.left() <= 0 {
+		r.finish(errWorkDone)
+	}
+}
+
+// errWorkDone ends a run that has done all that it was asked to.
+const errWorkDone = reason("the work is done")
+
+// A workTally counts the messages of a consumer over all its runs.
+type workTally struct {
+	limit                     int // of handled and givenUp together; 0 for none
+	handled, retried, givenUp atomic.Int64
+}
+
+// left returns how many more messages the consumer may finish.
+func (t *workTally) left() int {
+	if t.limit == 0 {
+		return math.MaxInt
+	}
+	return t.limit - int(t.handled.Load()+t.givenUp.Load())
 }
 
 // deliveries returns how often a message was delivered, this time included. Unlike JMSXDeliveryCount,
@@ -120,8 +165,8 @@ func (r *workRun) restoreOrder(ctx context.Context) {
 	defer r.unlock()
 	held := r.queue.rest()
 	slices.SortStableFunc(held, func(a, b *work) int { return b.count - a.count })
-	for _, j := range held {
-		r.queue.add(j)
+	for _, w := range held {
+		r.queue.add(w)
 	}
 	r.sorting = false
 	r.start()
@@ -132,7 +177,12 @@ func (r *workRun) restoreOrder(ctx context.Context) {
 func (r *workRun) withdrawCredit(ctx context.Context) {
 	r.mu.Lock()
 	r.draining = true
+	r.start() // a pre-settled batch that is not full
+	unused := r.credit > 0
 	r.unlock()
+	if !unused {
+		return
+	}
 	ctx, cancel := context.WithTimeout(ctx, drainLimit)
 	defer cancel()
 	_ = r.link.DrainCredit(ctx, nil) // if the link is lost, settling fails too

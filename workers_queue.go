@@ -1,49 +1,80 @@
 package amqpjms
 
-import "github.com/Azure/go-amqp"
+import (
+	"cmp"
+	"slices"
+	"time"
 
-// A work is a held message and its place in the queue.
+	"github.com/Azure/go-amqp"
+)
+
+// A work is a message from its arrival to its settlement.
 type work struct {
-	delivery
-	key GroupKey
-	ref Ref
-	by  *GroupConsumer[*work]
-}
-
-// A delivery is the state of a message from its arrival to its settlement.
-type delivery struct {
 	message   *amqp.Message // to settle
 	view      View
-	err       error // why the message is not handled, or not again
-	decision  decision
+	key       GroupKey
 	sum       uint64 // its fingerprint, from before a handler could change it
 	size      int    // in bytes, if it is known
 	count     int    // of its deliveries by the broker
-	overtakes bool   // it was found by reading past waiting messages
-	paced     bool   // it is decided, and was held back because it keeps returning
-	expired   bool
-	retries   int // so far
-	returns   int // how often it came back from the broker
+	returns   int    // how often it came back from the broker in this run
+	arrived   time.Time
+	overtakes bool // it was found by reading past waiting messages
+
+	ref    Ref
+	serial uint64 // its place in the queue
+
+	err      error // why the message is not handled, or not again
+	decision decision
+	retries  int  // so far; for a batch, its first message has the count
+	endsHalf bool // of a batch that was split
+	failing  bool // it has waited for a retry
+	paced    bool // it is decided, and was held back because it keeps returning
 }
 
-// A workQueue decides which message to handle next. It starts no goroutine and reads no clock. In each
-// group, a consumer holds one message at a time, from next to done.
+// A job is one message or a batch. It owns their groups until they are settled.
+type job struct {
+	works []*work               // those that are not settled, in order
+	by    *GroupConsumer[*work] // nil if they have left the queue
+	part  []*work               // the first of works, which are being handled
+	since time.Time             // when that began
+	first [1]*work              // saves an allocation of works
+}
+
+// A workQueue decides which messages to handle next. It starts no goroutine and reads no clock.
 type workQueue struct {
-	groups *Groups[*work]
-	spare  []*GroupConsumer[*work] // those that hold nothing
-	due    []*work                 // messages to retry now
-	free   int                     // number of free handlers
+	groups  *Groups[*work]
+	spare   []*GroupConsumer[*work] // those that hold nothing
+	due     []*job                  // to continue or retry now
+	filling *job                    // the next job, which may be empty
+	batch   int                     // the size of a full job
+	free    int                     // number of free handlers
+	added   uint64
 }
 
-func newWorkQueue(handlers int) *workQueue {
-	return &workQueue{groups: NewShared[*work](GroupOptions[*work]{Ungrouped: true}), free: handlers}
+func newWorkQueue(handlers, batch int) *workQueue {
+	q := &workQueue{groups: NewShared(GroupOptions[*work]{Ungrouped: true}), free: handlers, batch: batch}
+	q.filling = q.newJob()
+	return q
+}
+
+func (q *workQueue) newJob() *job {
+	if len(q.spare) == 0 {
+		q.spare = append(q.spare, q.groups.Open(nil))
+	}
+	j, last := new(job), len(q.spare)-1
+	j.works, j.by, q.spare = j.first[:0], q.spare[last], q.spare[:last]
+	return j
 }
 
 // add adds a new message.
-func (q *workQueue) add(j *work) { j.ref, _ = q.groups.Add(j, j.key) }
+func (q *workQueue) add(w *work) {
+	q.added++
+	w.serial = q.added
+	w.ref, _ = q.groups.Add(w, w.key)
+}
 
-// next returns a message to handle now, or nil if there is none or no handler is free.
-func (q *workQueue) next() *work {
+// next gives a free handler a job that is due or full. It returns nil if there is none.
+func (q *workQueue) next() *job {
 	if q.free == 0 {
 		return nil
 	}
@@ -53,72 +84,80 @@ func (q *workQueue) next() *work {
 		q.free--
 		return j
 	}
-	if len(q.spare) == 0 {
-		q.spare = append(q.spare, q.groups.Open(nil))
+	for j := q.filling; len(j.works) < q.batch; {
+		w, _, ok := j.by.Next()
+		if !ok {
+			return nil
+		}
+		j.works = append(j.works, w)
 	}
-	last := len(q.spare) - 1
-	j, _, ok := q.spare[last].Next()
-	if !ok {
-		return nil
-	}
-	j.by, q.spare = q.spare[last], q.spare[:last]
+	return q.cut()
+}
+
+// cut gives a free handler the job that is filling, as it is.
+func (q *workQueue) cut() *job {
+	j := q.filling
+	q.filling = q.newJob()
 	q.free--
+	// Messages that had to wait for their group have joined late.
+	slices.SortFunc(j.works, func(a, b *work) int { return cmp.Compare(a.serial, b.serial) })
 	return j
 }
 
-// pause frees the handler of a message that failed. Its group waits for it.
+// pause frees the handler of a job, which keeps its groups.
 func (q *workQueue) pause() { q.free++ }
 
-// resume has next return a paused message.
-func (q *workQueue) resume(j *work) {
-	if j.by == nil { // it has left its group
-		q.add(j)
+// resume has next return a paused job.
+func (q *workQueue) resume(j *job) {
+	if j.by == nil {
+		q.add(j.works[0])
 		return
 	}
 	q.due = append(q.due, j)
 }
 
-// ungroup lets the group of a paused message continue without it.
-func (q *workQueue) ungroup(j *work) {
-	q.remove(j)
-	j.key, j.by = GroupKey{}, nil
+// remove removes the first n messages of a paused job, and resumes it if it has more.
+func (q *workQueue) remove(j *job, n int) {
+	for _, w := range j.works[:n] {
+		q.groups.Settle(w.ref)
+	}
+	if j.works = j.works[n:]; len(j.works) > 0 {
+		q.resume(j)
+	} else {
+		q.spare = append(q.spare, j.by)
+	}
+}
+
+// ungroup makes the first message of a paused job a job of its own, for which nothing waits.
+func (q *workQueue) ungroup(j *job) *job {
+	w := j.works[0]
+	q.remove(j, 1)
+	w.key = GroupKey{}
+	return &job{works: []*work{w}}
 }
 
 // behind removes and returns the messages that wait for one that is handled, in order.
-func (q *workQueue) behind(j *work) (behind []*work) {
-	if j.key.IsZero() {
+func (q *workQueue) behind(w *work) (behind []*work) {
+	if w.key.IsZero() {
 		return nil
 	}
-	for ref, later := range q.groups.Waiting(j.key) {
+	for ref, later := range q.groups.Waiting(w.key) {
 		behind = append(behind, later)
 		q.groups.Remove(ref)
 	}
 	return behind
 }
 
-// done removes a message, and frees its group and handler.
-func (q *workQueue) done(j *work) {
-	q.pause()
-	q.remove(j)
-}
-
-// remove removes a paused message, and frees its group.
-func (q *workQueue) remove(j *work) {
-	q.groups.Settle(j.ref)
-	q.spare = append(q.spare, j.by)
-}
-
 // rest removes and returns the messages that are not handled, in order. It leaves those that wait for
 // one that is, because they would overtake it.
 func (q *workQueue) rest() (rest []*work) {
-	for _, j := range q.due {
-		q.groups.Release(j.ref)
-		q.spare = append(q.spare, j.by)
+	for _, j := range append(q.due, q.filling) {
+		j.by.Close()
 	}
-	q.due = nil
-	for ref, j := range q.groups.Messages() {
-		if j.key.IsZero() || q.groups.Owner(j.key) == nil {
-			rest = append(rest, j)
+	q.due, q.filling = nil, q.newJob()
+	for ref, w := range q.groups.Messages() {
+		if w.key.IsZero() || q.groups.Owner(w.key) == nil {
+			rest = append(rest, w)
 			q.groups.Remove(ref)
 		}
 	}

@@ -20,30 +20,56 @@ const (
 )
 
 // pace returns how long to hold a message before it returns to the broker.
-func (j *work) pace() time.Duration { return min(time.Duration(j.returns)*paceStep, paceLimit) }
+func (w *work) pace() time.Duration { return min(time.Duration(w.returns)*paceStep, paceLimit) }
 
 // An absence is a message that was returned to the broker and has not come back yet.
 type absence struct {
 	returns int
-	place   *work // keeps the message's place at the head of its group, or nil
+	place   *job // keeps the message's place at the head of its group, or nil
 	timer   *time.Timer
 }
 
-// expect notes that j is about to return to the broker. With keepPlace, its group waits for it.
-// r.mu is held.
-func (r *workRun) expect(j *work, keepPlace bool) {
-	sum := j.sum
-	a := &absence{returns: j.returns + 1}
-	if keepPlace {
-		a.place = j
+// holdsGroup reports whether the later messages of its group must not overtake one that returns.
+func (r *workRun) holdsGroup(w *work) bool {
+	return !w.key.IsZero() && !r.givesUp && w.decision.step != stepSkip
+}
+
+// giveBack is conclude for a message that may come back. If it holds its group, the later messages
+// return with it, or wait for it where that would use up their deliveries.
+func (r *workRun) giveBack(j *job) *job {
+	w := j.part[0]
+	returning := []*work{w}
+	var place *job
+	r.mu.Lock()
+	switch {
+	case !r.holdsGroup(w):
+	case r.Consumer.Peer.countsReleases() && r.end == nil:
+		place = &job{works: []*work{w}, by: j.by}
+	default:
+		returning = append(returning, r.queue.behind(w)...)
 	}
+	if r.end == nil {
+		r.expect(w, place)
+	}
+	r.unlock()
+	err := r.settle(r.working, returning)
+	r.mu.Lock()
+	defer r.unlock()
+	r.vacate(j)
+	r.settled(returning, err)
+	if place == nil {
+		r.queue.remove(j, 1)
+	}
+	return r.proceed()
+}
+
+// expect notes that w is about to return to the broker. r.mu is held.
+func (r *workRun) expect(w *work, place *job) {
+	sum, a := w.sum, &absence{returns: w.returns + 1, place: place}
 	r.absent[sum] = append(r.absent[sum], a)
-	a.timer = time.AfterFunc(returnLimit, func() {
-		r.mu.Lock()
-		defer r.unlock()
-		if r.forget(sum, a) && a.place != nil {
-			r.queue.remove(a.place)
-			r.start()
+	a.timer = r.after(returnLimit, func() {
+		if r.forget(sum, a) && place != nil {
+			r.queue.remove(place, 1)
 		}
 	})
 }
@@ -69,7 +95,7 @@ func (r *workRun) forgetAll() {
 		for _, a := range alike {
 			a.timer.Stop()
 			if a.place != nil {
-				r.queue.remove(a.place)
+				r.queue.remove(a.place, 1)
 			}
 		}
 	}
@@ -77,22 +103,20 @@ func (r *workRun) forgetAll() {
 }
 
 // enqueue adds a received message to the queue, in its old place if that was kept. r.mu is held.
-func (r *workRun) enqueue(j *work) {
-	if len(r.absent) > 0 {
-		sum := j.sum
-		i := slices.IndexFunc(r.absent[sum], func(a *absence) bool { return a.place == nil || a.place.key == j.key })
-		if i >= 0 {
-			a := r.absent[sum][i]
-			r.forget(sum, a)
-			j.returns = a.returns
-			if a.place != nil {
-				a.place.delivery = j.delivery
-				r.queue.resume(a.place)
-				return
-			}
+func (r *workRun) enqueue(w *work) {
+	alike := r.absent[w.sum]
+	if i := slices.IndexFunc(alike, func(a *absence) bool { return a.place == nil || a.place.works[0].key == w.key }); i >= 0 {
+		a := alike[i]
+		r.forget(w.sum, a)
+		w.returns = a.returns
+		if a.place != nil {
+			w.ref = a.place.works[0].ref
+			a.place.works[0] = w
+			r.queue.resume(a.place)
+			return
 		}
 	}
-	r.queue.add(j)
+	r.queue.add(w)
 }
 
 // fingerprint identifies a message over its deliveries by parts that brokers must not change

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
-	"github.com/amqpjms/amqpjms/internal/goamqp"
 	"github.com/amqpjms/amqpjms/internal/window"
 )
 
@@ -26,8 +25,8 @@ type workPolicy interface {
 	// view reads a received message. After an error the message is not handled, but fails.
 	view(*amqp.Message) (View, error)
 
-	// failed decides what becomes of a message that failed.
-	failed(context.Context, *delivery, error) decision
+	// failed decides what becomes of a message or batch that failed. Only for one message is that final.
+	failed(context.Context, []*work, error) decision
 
 	// stalled is called when a handler is free but no further message can be held.
 	stalled()
@@ -37,51 +36,43 @@ type workPolicy interface {
 	flushes() bool
 }
 
-// A decision says whether a message is to be settled, and how.
-type decision struct {
-	final   bool
-	outcome Outcome // if final
-}
-
-func settleAs(o Outcome) decision { return decision{final: true, outcome: o} }
-
-// tryAgain keeps a message for another try. If the run ends first, the message is released.
-func tryAgain() decision { return decision{} }
-
 // A workRun handles the messages of one link, for [Workers.Run] or one attach of [Client.Consume].
 //
 // # A message
 //
-// take puts a received message in the queue, which hands it out when its group and a handler are
-// free. After the handler comes a decision. Either the message pauses, with its group, and is tried
-// again, or conclude settles it. From take until it is settled, the message is held.
+// take puts a received message in the queue, which hands it out in a job when its group and a handler
+// are free. A job is one message or a batch. After the handler comes a decision (workers_handle.go):
+// the job pauses with its groups and is tried again, or goes on in halves, or its messages are settled.
+// From take until then, a message is held.
 //
 // # The run
 //
 //  1. Running: each change ends with a call of next, which issues credit (workers_credit.go) and
-//     picks the next message.
-//  2. Stopping (workers_stop.go) begins when the caller's context ends or the link is lost. The credit
-//     is taken back, no more handlers start, and those that run have Grace to finish. Pre-settled
-//     messages are the exception: the broker no longer has them, so they are all handled first.
+//     picks the next job.
+//  2. Stopping (workers_stop.go) begins when the caller's context ends, the link is lost or the work is
+//     done. No more handlers start, those that run have Grace to finish, and the credit is taken back.
+//     Pre-settled messages are the exception: the broker no longer has them, so all are handled first.
 //  3. Ended: the messages that are still held are released in order, unless the link is lost.
 //
 // # Goroutines
 //
-// The caller's goroutine waits, and then stops the run. One goroutine receives. A message that can be
-// handled starts a goroutine, which goes on with further messages until there is none. Timers end
+// The caller's goroutine waits, and then stops the run. One goroutine receives. A job that can be
+// handled starts a goroutine, which goes on with further jobs until there is none. Timers end
 // pauses and the wait for a returned message (workers_return.go).
 //
 // # The lock
 //
 // mu guards the queue and the counts. It is never held while waiting for the network, or during a
-// call of the user's code, which includes the logger. Release it with unlock. A message
+// call of the user's code, which includes the logger. Release it with unlock. A job
 // that next has returned belongs to its goroutine until that pauses or settles it.
 type workRun struct {
 	*Workers
-	policy  workPolicy
-	link    workSource
-	handle  func(context.Context, View) (Outcome, error)
-	givesUp bool // a group continues after any outcome, even if the message comes back
+	policy    workPolicy
+	link      workSource
+	handle    func(context.Context, []*work) (Outcome, error)
+	givesUp   bool // a group continues after any outcome, even if the message comes back
+	batchWait time.Duration
+	tally     *workTally
 
 	stopping       <-chan struct{} // the caller's context
 	working        context.Context // of handlers; it ends with the link, or after Grace
@@ -92,24 +83,25 @@ type workRun struct {
 
 	mu sync.Mutex // guards the fields below
 	workFlow
-	queue   *workQueue
-	running map[*work]time.Time // since when
-	paused  map[*work]*time.Timer
-	absent  map[uint64][]*absence // by fingerprint
-	changed chan struct{}         // if not nil, unlock closes it
-	sorting bool                  // no handler starts yet
-	full    bool                  // a handler is free, but no more can be held
-	wasFull bool                  // at the last unlock
-	ended   chan struct{}         // closed when end is set
-	end     error                 // why the run ends
-	lost    bool                  // the link
+	queue    *workQueue
+	running  map[*job]struct{}
+	paused   map[*job]*time.Timer
+	absent   map[uint64][]*absence // by fingerprint
+	batching *time.Timer
+	changed  chan struct{} // if not nil, unlock closes it
+	sorting  bool          // no handler starts yet
+	full     bool          // a handler is free, but no more can be held
+	wasFull  bool          // at the last unlock
+	ended    chan struct{} // closed when end is set
+	end      error         // why the run ends
+	lost     bool          // the link
 }
 
-func newWorkRun(w *Workers, policy workPolicy, link workSource, size *window.Window) *workRun {
+func newWorkRun(w *Workers, policy workPolicy, link workSource, size *window.Window, batch int) *workRun {
 	return &workRun{
 		Workers: w, policy: policy, link: link, seed: maphash.MakeSeed(), workFlow: workFlow{window: size},
-		queue: newWorkQueue(w.Handlers), sorting: size.Shuffled(), ended: make(chan struct{}),
-		running: map[*work]time.Time{}, paused: map[*work]*time.Timer{}, absent: map[uint64][]*absence{},
+		queue: newWorkQueue(w.Handlers, batch), tally: new(workTally), sorting: size.Shuffled(), ended: make(chan struct{}),
+		running: map[*job]struct{}{}, paused: map[*job]*time.Timer{}, absent: map[uint64][]*absence{},
 	}
 }
 
@@ -223,187 +215,83 @@ func (r *workRun) receive(ctx context.Context) {
 
 // take adds a message to the queue, and starts a goroutine if it can be handled now.
 func (r *workRun) take(m *amqp.Message) {
-	j := &work{delivery: delivery{message: m}}
-	j.view, j.err = r.policy.view(m)
-	if j.sum = fingerprint(r.seed, j.view); j.err == nil {
-		j.key, j.err = r.key(j.view)
+	w := &work{message: m, arrived: time.Now()}
+	w.view, w.err = r.policy.view(m)
+	if w.sum = fingerprint(r.seed, w.view); w.err == nil {
+		w.key, w.err = r.key(w.view)
 	}
-	j.size, j.count = len(j.view.Encoded()), r.Consumer.Peer.deliveries(j.view)
+	w.size, w.count = len(w.view.Encoded()), r.Consumer.Peer.deliveries(w.view)
 	r.mu.Lock()
 	defer r.unlock()
-	j.overtakes = r.load().Waiting() > 0 && (j.key.IsZero() || r.queue.groups.Owner(j.key) == nil)
-	r.arrived(j)
-	r.enqueue(j)
+	r.arrived(w)
+	r.enqueue(w)
 	r.start()
 }
 
-// start starts a goroutine for each message that can be handled now. r.mu is held.
+// start starts a goroutine for each job that can be handled now. r.mu is held.
 func (r *workRun) start() {
 	for j := r.next(); j != nil; j = r.next() {
-		r.active.Add(1)
-		r.handlers.Go(func() { r.work(j) })
+		r.spawn(func() { r.work(j) })
 	}
 }
 
-// next returns a message to handle now, or nil if there is none or the run ends. It must be called
-// after each change to the queue, with r.mu held.
-func (r *workRun) next() *work {
+// proceed is like start, but leaves the first job to the calling goroutine.
+func (r *workRun) proceed() *job {
+	j := r.next()
+	if j != nil && r.queue.free > 0 {
+		r.start()
+	}
+	return j
+}
+
+// spawn calls f in a goroutine for which stop waits.
+func (r *workRun) spawn(f func()) {
+	r.active.Add(1)
+	r.handlers.Go(func() {
+		defer r.active.Add(-1)
+		f()
+	})
+}
+
+// next returns a job to handle now, or nil if there is none or the run ends. r.mu is held.
+func (r *workRun) next() *job {
 	if r.end != nil || r.sorting || isDone(r.stopping) && !r.policy.flushes() {
 		return nil
 	}
 	j := r.queue.next()
 	if j != nil {
-		r.running[j] = time.Now()
+		r.occupy(j)
 	}
 	if err := r.issueCredit(); err != nil {
 		r.lose(err)
 		return nil
 	}
+	if j == nil && r.batchIsDue() {
+		j = r.queue.cut()
+		r.occupy(j)
+	}
 	return j
 }
 
-// work handles a message, and then others until there is none.
-func (r *workRun) work(j *work) {
-	defer func() {
-		if j != nil { // the handler called runtime.Goexit
-			r.active.Add(1)
-			r.handlers.Go(func() { r.work(r.handled(j, decision{}, errors.New("amqpjms: workers: handler did not return"))) })
-		}
-		r.active.Add(-1)
-	}()
-	for j != nil {
-		d, err := r.call(j)
-		j = r.handled(j, d, err)
-	}
+// occupy notes that a handler starts on a job. r.mu is held.
+func (r *workRun) occupy(j *job) {
+	r.running[j], j.since = struct{}{}, time.Now()
+	r.handling += len(j.works)
 }
 
-// call returns the decision for a message, or else why it failed.
-func (r *workRun) call(j *work) (_ decision, err error) {
-	switch {
-	case j.paced:
-		return j.decision, nil
-	case j.err != nil:
-		return decision{}, j.err
-	case r.skips(j.view):
-		j.expired = true
-		return settleAs(r.Consumer.Peer.expiredOutcome()), nil
+// batchIsDue reports whether a batch that is not full should start: no more can come, or it has waited
+// long enough. Otherwise it sets a timer for that. r.mu is held.
+func (r *workRun) batchIsDue() bool {
+	works := r.queue.filling.works
+	if len(works) == 0 || r.queue.free == 0 {
+		return false
 	}
-	defer recoverTo(&err)
-	o, err := r.handle(r.working, j.view)
-	return settleAs(o), err
-}
-
-// handled settles or retries a message that was handled. It returns the next message for the
-// goroutine, or nil if there is none.
-func (r *workRun) handled(j *work, d decision, err error) *work {
-	if r.working.Err() != nil {
-		return nil // the link is lost, or the run has returned
+	wait := r.batchWait - time.Since(works[0].arrived)
+	if wait <= 0 || r.credit <= 0 || r.draining {
+		return true
 	}
-	if err != nil {
-		if d = r.policy.failed(r.working, &j.delivery, err); !d.final {
-			return r.pause(j, r.backoff(j.retries+1))
-		}
-		j.err = err
+	if r.batching == nil {
+		r.batching = r.after(wait, func() { r.batching = nil })
 	}
-	j.decision = d
-	if !j.paced && j.returns > 0 && r.returns(d.outcome) {
-		return r.pause(j, j.pace())
-	}
-	return r.conclude(j)
-}
-
-// holdsGroup reports whether the later messages of j's group must not overtake it.
-func (r *workRun) holdsGroup(j *work) bool {
-	return !j.key.IsZero() && (!j.decision.final || r.returns(j.decision.outcome) && !r.givesUp && !j.expired)
-}
-
-// conclude settles a message whose outcome is decided, and returns the next one as handled does.
-func (r *workRun) conclude(j *work) *work {
-	d := j.delivery // j may take the next delivery as soon as it is expected
-	var behind []*work
-	var keepPlace bool
-	if r.returns(d.decision.outcome) {
-		r.mu.Lock()
-		if r.holdsGroup(j) {
-			if keepPlace = r.Consumer.Peer.countsReleases() && r.end == nil; !keepPlace {
-				behind = r.queue.behind(j)
-			}
-		}
-		if r.end == nil {
-			r.expect(j, keepPlace)
-		}
-		r.unlock()
-	}
-	err := r.settle(r.working, &d)
-	if err == nil {
-		err = r.release(r.working, behind)
-	}
-	r.mu.Lock()
-	defer r.unlock()
-	if keepPlace {
-		r.queue.pause()
-	} else {
-		r.queue.done(j)
-	}
-	if r.progressed = time.Now(); d.err == nil && !d.expired {
-		r.window.Succeeded(1, r.progressed.Sub(r.running[j]))
-		if d.overtakes {
-			r.window.Widen()
-		}
-	}
-	delete(r.running, j)
-	r.settled(&d)
-	for _, later := range behind {
-		r.settled(&later.delivery)
-	}
-	if err != nil {
-		r.lose(err)
-	}
-	return r.next()
-}
-
-// settle tells the broker the final decision for a delivery.
-func (r *workRun) settle(ctx context.Context, d *delivery) error {
-	if d.decision.outcome == Rejected && d.err != nil {
-		return r.link.RejectMessage(goamqp.HideDeadline(ctx), d.message, r.Consumer.Peer.rejection(d.err))
-	}
-	return d.decision.outcome.settle(ctx, r.link, d.message)
-}
-
-// release returns messages to the broker, in order. One that was only paced keeps its outcome.
-func (r *workRun) release(ctx context.Context, works []*work) error {
-	for _, j := range works {
-		if !j.decision.final {
-			j.decision = settleAs(Released)
-		}
-		if err := r.settle(ctx, &j.delivery); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// pause puts a message aside for a time, and returns the next one as handled does.
-func (r *workRun) pause(j *work, wait time.Duration) *work {
-	r.mu.Lock()
-	defer r.unlock()
-	r.queue.pause()
-	delete(r.running, j)
-	if j.paced = j.decision.final; j.paced {
-		r.paced++
-	} else if j.retries++; j.retries == 1 {
-		r.retrying++
-	}
-	if !j.key.IsZero() && !r.holdsGroup(j) {
-		r.queue.ungroup(j)
-	}
-	if r.end != nil {
-		r.queue.resume(j) // for the rest
-		return nil
-	}
-	r.paused[j] = r.after(wait, func() {
-		delete(r.paused, j)
-		r.queue.resume(j)
-	})
-	return r.next()
+	return false
 }

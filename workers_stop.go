@@ -80,7 +80,7 @@ func (r *workRun) releaseRest(ctx context.Context) error {
 	}
 	ctx, cancel := r.withGrace(ctx)
 	defer cancel()
-	if err := r.release(ctx, rest); err != nil {
+	if err := r.settle(ctx, rest); err != nil {
 		return errors.Join(end, err)
 	}
 	return end

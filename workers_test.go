@@ -787,9 +787,9 @@ func FuzzWorkQueue(f *testing.F) {
 	f.Add(uint8(2), []byte{0, 1, 0, 5, 0, 1, 4, 4, 8, 12, 16, 9, 13, 4})
 	f.Fuzz(func(t *testing.T, handlers uint8, steps []byte) {
 		n := 1 + int(handlers%5)
-		q, p := newWorkQueue(n), &plainQueue{slots: n, busy: map[GroupKey]bool{}}
+		q, p := newWorkQueue(n, 1), &plainQueue{slots: n, busy: map[GroupKey]bool{}}
 		var running, paused []*work
-		order := map[*work]int{}
+		order, jobs := map[*work]int{}, map[*work]*job{}
 		for i, s := range steps {
 			pick := func(from *[]*work) *work {
 				k := int(s>>3) % len(*from)
@@ -807,14 +807,19 @@ func FuzzWorkQueue(f *testing.F) {
 				q.add(j)
 				p.waiting = append(p.waiting, j)
 			case op < 4:
-				got, want := q.next(), p.next()
+				var got *work
+				if j := q.next(); j != nil {
+					got, jobs[j.works[0]] = j.works[0], j
+				}
+				want := p.next()
 				require.True(t, got == want, "step %d: next", i)
 				if got != nil {
 					running = append(running, got)
 				}
 			case op == 4 && len(running) > 0:
 				j := pick(&running)
-				q.done(j)
+				q.pause()
+				q.remove(jobs[j], 1)
 				delete(p.busy, j.key)
 				p.slots++
 			case op == 5 && len(running) > 0:
@@ -834,7 +839,7 @@ func FuzzWorkQueue(f *testing.F) {
 				p.slots++
 			case op == 7 && len(paused) > 0:
 				j := pick(&paused)
-				q.resume(j)
+				q.resume(jobs[j])
 				p.due = append(p.due, j)
 			}
 			counts := q.groups.Counts()
@@ -842,7 +847,7 @@ func FuzzWorkQueue(f *testing.F) {
 			require.Equal(t, len(running)+len(paused)+len(p.due), counts.Held, "step %d", i)
 		}
 		for _, j := range paused { // as at the end of a run
-			q.resume(j)
+			q.resume(jobs[j])
 			p.due = append(p.due, j)
 		}
 		want := slices.DeleteFunc(append(p.waiting, p.due...), func(w *work) bool { // what would overtake

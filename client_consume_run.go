@@ -1,0 +1,162 @@
+package amqpjms
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/transport"
+	"github.com/amqpjms/amqpjms/internal/window"
+)
+
+const (
+	errAborted  = reason("the peer aborted the delivery")
+	errDropped  = reason("the delivery ended with its session")
+	errTooLarge = reason("message too large")
+)
+
+// view reads a received envelope. With errTooLarge, the View has as much as could be read.
+func (k *connection) view(from Consumer, envelope *amqp.Message) (View, error) {
+	encoded, delivery := k.transport.Open(envelope)
+	switch delivery {
+	case transport.Aborted:
+		return View{}, errAborted
+	case transport.Dropped:
+		return View{}, errDropped
+	}
+	m := new(RawMessage)
+	err := m.Parse(encoded)
+	m.msg = encoded // for View.Encoded, even if it is malformed
+	if delivery == transport.TooLarge {
+		err = &ValueError{What: "message from", Value: from.Destination.String(),
+			Err: errTooLarge.mark(fmt.Errorf("larger than %d bytes (ClientOptions.MaxMessageSize)", k.client.options.MaxMessageSize))}
+	}
+	return from.ViewRaw(m, time.Now()), err
+}
+
+// A consumption is the workPolicy of one attach of Consume.
+type consumption struct {
+	conn      *connection
+	options   *ConsumeOptions
+	workers   *Workers
+	link      *transport.Link
+	window    *window.Window
+	monitor   *monitor
+	stop      context.CancelCauseFunc
+	canceled  <-chan struct{}           // by the caller of Consume; derived contexts end a moment later
+	barrier   error                     // of a message that stays at the broker, and that no later one may overtake
+	lastStall atomic.Pointer[time.Time] // when it was logged
+}
+
+// run handles messages until ctx or the link ends. It reports whether Consume is done, or may attach again.
+func (s *consumption) run(ctx context.Context, link workSource, h handler) (done bool, _ error) {
+	ctx, s.stop = context.WithCancelCause(ctx)
+	defer s.stop(nil)
+	s.workers.Logger = s.conn.client.log
+	peer := &s.conn.peer
+	s.window.Attached(window.Link{
+		RoundTrip: s.conn.roundTrip, Reorders: peer.reordersReturned(),
+		HidesReleases: !peer.marksReleases(), CountsReleases: peer.countsReleases(),
+	})
+	r := newWorkRun(s.workers, s, link, s.window, s.options.Batch)
+	r.givesUp, r.batchWait, r.tally = true, s.options.BatchWait, &s.monitor.workTally
+	r.handle = func(ctx context.Context, part []*work) (Outcome, error) { return Accepted, h.call(ctx, part) }
+	s.monitor.run.Store(r)
+	defer s.monitor.run.Store(nil)
+	err := r.run(ctx)
+	if errors.Is(err, ErrGraceOverrun) && ctx.Err() == nil { // a new link would let others overtake them
+		s.workers.Logger.WarnContext(ctx, "amqpjms: waiting for handlers before attaching again", "error", err)
+		await(ctx, &r.handlers)
+	}
+	cause := context.Cause(ctx)
+	switch {
+	case errors.Is(cause, errTooLarge):
+		return true, cause
+	case errors.Is(err, errWorkDone), r.tally.left() <= 0:
+		return true, nil
+	case cause == nil && s.workers.Consumer.Browse && s.options.endsByItself():
+		return true, fmt.Errorf("amqpjms: browse %s: the link was lost, and a new one would start over: %w", quoteDestination(s.workers.Consumer.Destination), err)
+	}
+	return cause != nil && errors.Is(err, ErrGraceOverrun), err
+}
+
+func (s *consumption) view(envelope *amqp.Message) (View, error) {
+	v, err := s.conn.view(s.workers.Consumer, envelope)
+	if (errors.Is(err, errTooLarge) || errors.Is(err, errDropped)) && !s.flushes() {
+		s.barrier = err
+	}
+	return v, cmp.Or(s.barrier, err)
+}
+
+func (s *consumption) failed(ctx context.Context, part []*work, err error) decision {
+	d := part[0]
+	log, attempt := s.workers.log(d), d.retries+1
+	if len(part) > 1 {
+		log = log.With("batch", len(part))
+	}
+	curable := d.err == nil && !errors.Is(err, ErrPermanent)
+	switch {
+	case errors.Is(d.err, errAborted):
+		return skipAs(Accepted)
+	case errors.Is(d.err, errDropped):
+		return tryAgain() // the run is about to end with its link
+	case errors.Is(d.err, errTooLarge) && d.retries == 0: // not the error of a handler's Request
+		if s.stop(err); s.workers.Consumer.PreSettled || s.flushes() {
+			return skipAs(Released)
+		}
+		return tryAgain() // it is released with the rest, in order
+	case curable && s.ending() && !s.flushes(): // the end may be why it failed
+		log.WarnContext(ctx, "amqpjms: handler failed while its link was ending, the message returns to the broker", "error", err)
+		return tryAgain()
+	case curable && (s.options.Attempts == 0 || attempt < s.options.Attempts):
+		log.WarnContext(ctx, "amqpjms: handler failed, will retry", "attempt", attempt, "error", err)
+		s.monitor.retried.Add(int64(len(part)))
+		return tryAgain()
+	case len(part) > 1:
+		log.WarnContext(ctx, "amqpjms: batch failed, will handle its halves", "error", err)
+		return halve()
+	case s.options.DeadLetter.IsZero():
+		log.ErrorContext(ctx, "amqpjms: message given up and rejected", "error", err)
+		return settleAs(Rejected)
+	}
+	d.err = err // a retry repeats only the copy
+	log = log.With("to", s.options.DeadLetter.String())
+	if err := s.deadLetter(ctx, d); err != nil {
+		log.ErrorContext(ctx, "amqpjms: cannot move a message to the dead-letter queue, will retry", "reason", summary(d.err), "error", err)
+		return tryAgain()
+	}
+	log.ErrorContext(ctx, "amqpjms: message given up and moved to the dead-letter queue", "error", err)
+	return settleAs(Accepted)
+}
+
+// flushes is also true if the peer pre-settles without being asked to.
+func (s *consumption) flushes() bool {
+	return s.workers.flushes() || s.link.PreSettles() && !s.workers.Consumer.Browse
+}
+
+// ending reports whether Consume is stopping, or has lost its connection.
+func (s *consumption) ending() bool {
+	return isDone(s.canceled) || s.conn.client.consuming.Err() != nil || s.conn.lost()
+}
+
+// deadLetter copies a message to the dead-letter queue.
+func (s *consumption) deadLetter(ctx context.Context, d *work) error {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second) // so that a full queue is logged
+	defer cancel()
+	return s.conn.client.send(ctx, s.options.DeadLetter, func(k *connection, dst []byte) ([]byte, error) {
+		return k.complete(s.workers.Consumer).appendDeadLetter(dst, d.view.Encoded(), s.options.DeadLetter, summary(d.err), time.Now())
+	})
+}
+
+func (s *consumption) stalled() {
+	last, now := s.lastStall.Load(), time.Now()
+	if last != nil && now.Sub(*last) < time.Minute || !s.lastStall.CompareAndSwap(last, &now) {
+		return
+	}
+	s.workers.Logger.Warn("amqpjms: consumer stalled, as all held messages wait for a retry or their group: raise ConsumeOptions.Held, or set ConsumeOptions.Attempts",
+		"source", s.workers.Consumer.Destination.String(), "held", s.workers.Held)
+}

@@ -1,0 +1,178 @@
+package amqpjms
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/amqpjms/amqpjms/internal/goamqp"
+)
+
+// A decision says what becomes of the messages of one call of a handler.
+type decision struct {
+	step    step
+	outcome Outcome // if it is final
+}
+
+type step uint8
+
+const (
+	stepRetry  step = iota // try again after a pause, or release if the run ends first
+	stepHalve              // handle each half as a batch of its own
+	stepSettle             // they are handled or given up
+	stepSkip               // settle them, but count them as neither
+)
+
+func tryAgain() decision          { return decision{step: stepRetry} }
+func halve() decision             { return decision{step: stepHalve} }
+func settleAs(o Outcome) decision { return decision{stepSettle, o} }
+func skipAs(o Outcome) decision   { return decision{stepSkip, o} }
+
+func (d decision) final() bool { return d.step >= stepSettle }
+
+// work handles a job, and then others until there is none.
+func (r *workRun) work(j *job) {
+	defer func() {
+		if j != nil { // the handler called runtime.Goexit
+			r.spawn(func() { r.work(r.handled(j, decision{}, errors.New("amqpjms: workers: handler did not return"))) })
+		}
+	}()
+	for j != nil {
+		j.part = r.nextPart(j.works)
+		d, err := r.call(j.part)
+		j = r.handled(j, d, err)
+	}
+}
+
+// nextPart returns the messages for one call of the handler, or a single one that it must not see.
+func (r *workRun) nextPart(works []*work) []*work {
+	for i, w := range works {
+		if w.err == nil && !w.decision.final() && r.skips(w.view) {
+			w.decision = skipAs(r.Consumer.Peer.expiredOutcome())
+		}
+		switch {
+		case w.err != nil || w.decision.final():
+			return works[:max(i, 1)]
+		case w.endsHalf:
+			return works[:i+1]
+		}
+	}
+	return works
+}
+
+// call returns the decision for a part of a job, or else why it failed.
+func (r *workRun) call(part []*work) (_ decision, err error) {
+	switch w := part[0]; {
+	case w.decision.final():
+		return w.decision, nil
+	case w.err != nil:
+		return decision{}, w.err
+	}
+	defer recoverTo(&err)
+	o, err := r.handle(r.working, part)
+	return settleAs(o), err
+}
+
+// handled carries out the decision for j.part. It returns the next job for the goroutine, or nil if
+// there is none, and so do the functions that it ends with.
+func (r *workRun) handled(j *job, d decision, err error) *job {
+	if r.working.Err() != nil {
+		return nil // the link is lost, or the run has returned
+	}
+	first := j.part[0]
+	if err != nil {
+		switch d = r.policy.failed(r.working, j.part, err); d.step {
+		case stepRetry:
+			first.retries++
+			return r.pause(j, r.backoff(first.retries))
+		case stepHalve:
+			return r.split(j)
+		}
+		first.err = err
+	}
+	for _, w := range j.part {
+		w.decision = d
+	}
+	switch {
+	case !r.returns(d.outcome):
+		return r.conclude(j)
+	case first.returns > 0 && !first.paced:
+		return r.pause(j, first.pace())
+	}
+	return r.giveBack(j)
+}
+
+// vacate frees the handler of a job, and returns how long it has worked. r.mu is held.
+func (r *workRun) vacate(j *job) time.Duration {
+	r.queue.pause()
+	r.handling -= len(j.works)
+	delete(r.running, j)
+	return time.Since(j.since)
+}
+
+// split goes on with the first half of a batch that has failed.
+func (r *workRun) split(j *job) *job {
+	n := len(j.part)
+	j.part[0].retries, j.part[n/2-1].endsHalf, j.part[n-1].endsHalf = 0, true, true
+	r.mu.Lock()
+	defer r.unlock()
+	r.vacate(j)
+	r.queue.resume(j)
+	return r.proceed()
+}
+
+// pause puts a job aside for a retry, or its first message before that returns to the broker.
+func (r *workRun) pause(j *job, wait time.Duration) *job {
+	r.mu.Lock()
+	defer r.unlock()
+	r.vacate(j)
+	switch w := j.part[0]; {
+	case w.decision.final():
+		w.paced = true
+		r.paced++
+		if !r.holdsGroup(w) {
+			j = r.queue.ungroup(j)
+		}
+	case !w.failing:
+		w.failing = true
+		r.retrying++
+	}
+	if r.end != nil {
+		r.queue.resume(j) // for the rest
+		return nil
+	}
+	r.paused[j] = r.after(wait, func() {
+		delete(r.paused, j)
+		r.queue.resume(j)
+	})
+	return r.proceed()
+}
+
+// conclude settles messages that will not come back.
+func (r *workRun) conclude(j *job) *job {
+	err := r.settle(r.working, j.part)
+	r.mu.Lock()
+	defer r.unlock()
+	r.measure(j.part, r.vacate(j))
+	r.settled(j.part, err)
+	r.queue.remove(j, len(j.part))
+	return r.proceed()
+}
+
+// settle tells the broker the outcomes of messages, in order. It releases those that have none.
+func (r *workRun) settle(ctx context.Context, works []*work) (err error) {
+	for _, w := range works {
+		switch {
+		case !w.decision.final():
+			err = Released.settle(ctx, r.link, w.message)
+		case w.decision.outcome == Rejected && w.err != nil:
+			err = r.link.RejectMessage(goamqp.HideDeadline(ctx), w.message, r.Consumer.Peer.rejection(w.err))
+		default:
+			err = w.decision.outcome.settle(ctx, r.link, w.message)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
