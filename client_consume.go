@@ -181,7 +181,7 @@ func (c *Client) addConsumer(m *monitor) error {
 		return cmp.Or(context.Cause(c.life), errClientClosed)
 	}
 	if most := max(cap(c.conn.receiving)-1, 1); len(c.monitors) >= most { // one is for replies
-		return invalid("consumer", m.from.Destination.String(), fmt.Sprintf("the connection has sessions for %d consumers: dial another Client", most))
+		return invalid("consumer", m.from.Destination.brief(), fmt.Sprintf("the connection has sessions for %d consumers: dial another Client", most))
 	}
 	c.monitors = append(c.monitors, m)
 	c.consumers.Add(1)
@@ -216,7 +216,7 @@ func isFQQN(d Destination) bool { return strings.Contains(cmp.Or(d.Address, d.Na
 
 func (o *ConsumeOptions) check(from Consumer) error {
 	refuse := func(why string) error {
-		return invalid("dead-letter destination", o.DeadLetter.String(), why+" (ConsumeOptions.DeadLetter)")
+		return invalid("dead-letter destination", o.DeadLetter.brief(), why+" (ConsumeOptions.DeadLetter)")
 	}
 	source, _ := from.Peer.Address(from.Destination) // Consumer.Link reports the error
 	switch address, err := from.Peer.Address(o.DeadLetter); {

@@ -32,7 +32,7 @@ func (k *connection) view(from Consumer, envelope *amqp.Message) (View, error) {
 	err := m.Parse(encoded)
 	m.msg = encoded // for View.Encoded, even if it is malformed
 	if delivery == transport.TooLarge {
-		err = &ValueError{What: "message from", Value: from.Destination.String(),
+		err = &ValueError{What: "message from", Value: from.Destination.brief(),
 			Err: errTooLarge.mark(fmt.Errorf("larger than %d bytes (ClientOptions.MaxMessageSize)", k.client.options.MaxMessageSize))}
 	}
 	return from.ViewRaw(m, time.Now()), err
@@ -158,5 +158,5 @@ func (s *consumption) stalled() {
 		return
 	}
 	s.workers.Logger.Warn("amqpjms: consumer stalled, as all held messages wait for a retry or their group: raise ConsumeOptions.Held, or set ConsumeOptions.Attempts",
-		"source", s.workers.Consumer.Destination.String(), "held", s.workers.Held)
+		"source", s.workers.Consumer.Destination.String(), "held", s.monitor.status().Held)
 }

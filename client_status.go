@@ -124,7 +124,7 @@ func (r *workRun) describe(s *ConsumerStatus) {
 	switch still := time.Since(r.progressed); {
 	case r.lost:
 		s.Err = r.end
-	case r.retrying > 0 && r.credit <= 0 && still >= stallLimit:
+	case (r.failing > 0 || len(r.paused) > 0 && r.full) && r.credit <= 0 && still >= stallLimit:
 		s.Err = fmt.Errorf("stalled for %v: the held messages wait for a retry or their group", still.Round(time.Second))
 	}
 }

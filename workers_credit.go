@@ -17,19 +17,22 @@ const (
 
 	// catchUpSilence is how long a broker must leave credit unused to count as having no more messages.
 	catchUpSilence = 500 * time.Millisecond
+
+	// catchUpLimit ends catching up where new messages trickle in and look like returned ones.
+	catchUpLimit = 1500 * time.Millisecond
 )
 
 // A workFlow is the part of a run that decides when to ask for messages. The run's lock guards it.
 type workFlow struct {
-	window                    *window.Window
-	held, bytes               int       // received and not settled
-	credit                    int       // unused credit of the link
-	handling, retrying, paced int       // of the held messages
-	progressed                time.Time // when a message was last settled, or none was held
-	flowed                    time.Time // when credit was last issued or used
-	draining                  bool      // issue no more credit
-	widening                  *time.Timer
-	caring                    *time.Timer
+	window                   *window.Window
+	held, bytes              int       // received and not settled
+	credit                   int       // unused credit of the link
+	handling, failing, paced int       // of the held messages; failing ones have failed more than once
+	progressed               time.Time // when a message was last settled, or none was held
+	flowed                   time.Time // when credit was last issued or used
+	draining                 bool      // issue no more credit
+	widening                 *time.Timer
+	caring                   *time.Timer
 }
 
 // load describes the held messages. r.mu is held.
@@ -52,11 +55,23 @@ func (r *workRun) issueCredit() error {
 	}
 	if r.credit <= 0 && load.Waiting() > 0 && !r.full && r.widening == nil {
 		r.widening = r.after(window.WidenEvery, func() {
-			r.widening = nil
-			r.window.Widen()
+			if r.widening = nil; !r.triesSuspect() {
+				r.window.Widen()
+			}
 		})
 	}
 	return nil
+}
+
+// triesSuspect reports whether a handler has just met a message that may end the process. Reading past
+// it would cost the rest of its group a delivery. r.mu is held.
+func (r *workRun) triesSuspect() bool {
+	for j := range r.running {
+		if w := j.works[0]; w.count >= window.Suspect && w.pauses == 0 && time.Since(j.since) < time.Minute {
+			return true
+		}
+	}
+	return false
 }
 
 // arrived counts a received message. r.mu is held.
@@ -72,9 +87,10 @@ func (r *workRun) arrived(w *work) {
 	}
 }
 
-// measure lets the window grow after a call of the handler that has succeeded. r.mu is held.
+// measure lets the window grow after a call of the handler that has succeeded. Messages that are given
+// up or skipped at once count too, or each of a backlog would cost a round trip. r.mu is held.
 func (r *workRun) measure(part []*work, took time.Duration) {
-	if w := part[0]; w.err == nil && w.decision.step == stepSettle {
+	if w := part[0]; w.err == nil || w.retries == 0 {
 		r.window.Succeeded(len(part), took)
 		if w.overtakes {
 			r.window.Widen()
@@ -90,8 +106,8 @@ func (r *workRun) settled(works []*work, err error) {
 	}
 	for _, w := range works {
 		r.held, r.bytes = r.held-1, r.bytes-w.size
-		if w.failing {
-			r.retrying--
+		if w.pauses > 1 {
+			r.failing--
 		}
 		switch {
 		case w.paced: // it was counted when it first returned
@@ -139,7 +155,7 @@ func (p *Peer) deliveries(v View) int {
 // catchUp takes the broker's returned messages without handling them, until a new one comes, the
 // window is at its limit, or the broker falls silent. It asks for none while it holds none.
 func (r *workRun) catchUp(ctx context.Context) {
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithTimeout(ctx, catchUpLimit+20*r.window.RoundTrip())
 	defer cancel()
 	silence := time.AfterFunc(catchUpSilence, cancel)
 	defer silence.Stop()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/amqpjms/amqpjms/internal/goamqp"
+	"github.com/amqpjms/amqpjms/internal/window"
 )
 
 // A decision says what becomes of the messages of one call of a handler.
@@ -125,7 +126,7 @@ func (r *workRun) split(j *job) *job {
 func (r *workRun) pause(j *job, wait time.Duration) *job {
 	r.mu.Lock()
 	defer r.unlock()
-	r.vacate(j)
+	took := r.vacate(j)
 	switch w := j.part[0]; {
 	case w.decision.final():
 		w.paced = true
@@ -133,9 +134,13 @@ func (r *workRun) pause(j *job, wait time.Duration) *job {
 		if !r.holdsGroup(w) {
 			j = r.queue.ungroup(j)
 		}
-	case !w.failing:
-		w.failing = true
-		r.retrying++
+	default:
+		if w.pauses++; w.pauses == 2 {
+			r.failing++
+		}
+		for range min(took, time.Minute) / window.WidenEvery { // the attempt was as good as idle time
+			r.window.Widen()
+		}
 	}
 	if r.end != nil {
 		r.queue.resume(j) // for the rest

@@ -27,7 +27,7 @@ type work struct {
 	decision decision
 	retries  int  // so far; for a batch, its first message has the count
 	endsHalf bool // of a batch that was split
-	failing  bool // it has waited for a retry
+	pauses   int  // for a retry; the lock guards it
 	paced    bool // it is decided, and was held back because it keeps returning
 }
 

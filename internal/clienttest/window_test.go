@@ -151,8 +151,7 @@ func TestWindowKeepsOrderWhereReturnsQueueUp(t *testing.T) {
 	for seed := range uint64(testsize.Pick(10, 300)) {
 		withRig(t, func(t *testing.T, g *rig) {
 			random := rand.New(rand.NewPCG(seed, 0))
-			g.options.Peer, g.broker.ReturnsBehind = amqpjms.ActiveMQ(), true
-			g.options.Peer.QueuePrefix = ""
+			g.classic()
 			g.dial()
 			texts := numbered("a/", 200)
 			g.publishReturned("q", int(seed%4), texts[:100]...)

@@ -132,7 +132,7 @@ func controlledRabbitMQ(t *testing.T) (*server, func(args ...string)) {
 	return s, func(args ...string) {
 		out, err := exec.CommandContext(limitedTo(t, startLimit), "env", append([]string{
 			path, "LANG=C.UTF-8", "HOME=" + dir, "ERL_EPMD_ADDRESS=127.0.0.1", "ERL_EPMD_PORT=" + epmdPort,
-			"ERL_FLAGS=-kernel inet_dist_use_interface {127,0,0,1}", "rabbitmqctl", "--longnames", "--node", "interop@127.0.0.1",
+			"RABBITMQ_CTL_ERL_ARGS=-kernel inet_dist_use_interface {127,0,0,1}", "rabbitmqctl", "--longnames", "--node", "interop@127.0.0.1",
 		}, args...)...).CombinedOutput()
 		require.NoError(t, err, "%s", out)
 	}

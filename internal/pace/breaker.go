@@ -99,6 +99,9 @@ func (b *Breaker[K]) hold(to K) *circuit {
 		c = &circuit{since: now}
 		b.circuits[to] = c
 	}
+	if wasStuck := c.failed.Sub(c.since) >= Patience; !wasStuck && c.sends == 0 && now.Sub(c.failed) > Patience { // a quiet time shows nothing
+		c.since = now
+	}
 	c.sends++
 	return c
 }

@@ -23,9 +23,11 @@ const (
 	// CareLimit is how long after the first message to call [Window.EndCare].
 	CareLimit = 10 * time.Second
 
+	// Suspect is the delivery from which a message needs care.
+	Suspect = 3
+
 	horizon   = 100 * time.Millisecond // of work in the reserve
 	maxBytes  = 64 << 20
-	suspect   = 3  // the delivery from which a message needs care
 	worn      = 16 // the delivery from which it is close to RabbitMQ's default limit of 20
 	smoothing = 8  // the number of samples in a moving average
 )
@@ -96,7 +98,8 @@ func New(base, most int) *Window { return &Window{base: base, most: most, carefu
 // Fixed returns a window whose size is always n.
 func Fixed(n int) *Window { return &Window{most: n, fixed: true} }
 
-// Size returns how many messages the consumer should hold or have asked for.
+// Size returns how many messages the consumer should hold or have asked for. A load in which
+// nothing waits ends the reading past.
 func (w *Window) Size(l Load) int {
 	if w.fixed {
 		return w.most
@@ -151,6 +154,9 @@ func (w *Window) Attached(l Link) {
 	}
 }
 
+// RoundTrip returns that of the link.
+func (w *Window) RoundTrip() time.Duration { return w.link.RoundTrip }
+
 // Lost notes that the link was lost while n messages were held or asked for.
 func (w *Window) Lost(n int) {
 	if w.carried = n; w.returned > 0 && w.Behind() && n <= w.most/2 {
@@ -174,7 +180,7 @@ func (w *Window) Shuffled() bool { return w.shuffled > 0 }
 // Arrived notes a received message.
 func (w *Window) Arrived(a Arrival) {
 	w.last, w.size = a, average(w.size, a.Bytes)
-	w.careful = w.careful && a.Delivery >= suspect
+	w.careful = w.careful && a.Delivery >= Suspect
 	w.fruitless = min(w.fruitless+1, w.most)
 	w.doubtful = max(w.doubtful-1, 0)
 	switch {

@@ -1,0 +1,180 @@
+package clienttest
+
+import (
+	"context"
+	"io"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/assert"
+)
+
+// classic makes the broker order returned messages as ActiveMQ Classic does.
+func (g *rig) classic() {
+	g.options.Peer, g.broker.ReturnsBehind = amqpjms.ActiveMQ(), true
+	g.options.Peer.QueuePrefix = ""
+}
+
+// trickle publishes a message of one group every 300 ms.
+func (g *rig) trickle() {
+	group := "a"
+	go func() {
+		for {
+			select {
+			case <-g.t.Context().Done():
+				return
+			case <-time.After(300 * time.Millisecond):
+				g.broker.Publish("q", must((&amqp.Message{Value: "t", Properties: &amqp.MessageProperties{GroupID: &group}}).MarshalBinary()))
+			}
+		}
+	}()
+}
+
+func windows() map[string]int { return map[string]int{"default": 0, "Held is set": 256} }
+
+func TestWindowStopsUnderTrickle(t *testing.T) {
+	withRigs(t, windows(), func(t *testing.T, g *rig, held int) {
+		g.classic()
+		g.dial()
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Held: held}, nil)
+		g.trickle()
+		time.Sleep(5 * time.Second)
+		at := time.Now()
+		g.Close(t.Context())
+		assert.Less(t, time.Since(at), 2*time.Second)
+	})
+}
+
+func TestWindowSortsUnderTrickle(t *testing.T) {
+	withRigs(t, windows(), func(t *testing.T, g *rig, held int) {
+		g.classic()
+		g.dial()
+		g.publishReturned("q", 2, numbered("a/", 5)...)
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Held: held, Grace: time.Second}, taking(100*time.Millisecond))
+		g.broker.Cut()
+		g.trickle()
+		time.Sleep(20 * time.Second)
+		s := g.consumer()
+		assert.Greater(t, s.Handled, int64(10), "held %d err %v", s.Held, s.Err)
+		at := time.Now()
+		g.Close(t.Context())
+		assert.Less(t, time.Since(at), 3*time.Second)
+	})
+}
+
+type slowConn struct {
+	net.Conn
+	d *atomic.Int64
+}
+
+func (c slowConn) Write(b []byte) (int, error) {
+	time.Sleep(time.Duration(c.d.Load()))
+	return c.Conn.Write(b)
+}
+
+// slow delays each write of the Client by the duration in its result.
+func (g *rig) slow() *atomic.Int64 {
+	d := new(atomic.Int64)
+	g.options.DialContext = func(context.Context, string, string) (net.Conn, error) { return slowConn{g.broker.Dial(), d}, nil }
+	return d
+}
+
+func TestWindowGrowsWhileGivingUp(t *testing.T) {
+	withRigs(t, windows(), func(t *testing.T, g *rig, held int) {
+		d := g.slow()
+		d.Store(int64(10 * time.Millisecond))
+		defer d.Store(0)
+		g.dial()
+		g.publish("q", numbered("", 1000)...)
+		at := time.Now()
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Held: held}, func(context.Context, amqpjms.View) error { return amqpjms.Permanent(io.EOF) })
+		for g.consumer().GivenUp < 1000 {
+			time.Sleep(10 * time.Millisecond)
+		}
+		assert.Less(t, time.Since(at), time.Second)
+	})
+}
+
+func TestWindowReadsPastSlowFailure(t *testing.T) {
+	withRigs(t, windows(), func(t *testing.T, g *rig, held int) {
+		g.dial()
+		g.publish("q", append(numbered("a/", 200), "b/0")...)
+		at := time.Now()
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Held: held}, func(_ context.Context, v amqpjms.View) error {
+			if textIn(v) == "a/0" {
+				time.Sleep(5 * time.Second)
+				return io.EOF
+			}
+			return nil
+		})
+		for g.handled.String() == "" && time.Since(at) < 10*time.Minute {
+			time.Sleep(100 * time.Millisecond)
+		}
+		assert.Less(t, time.Since(at), 11*time.Second, "after two attempts at most")
+	})
+}
+
+func TestStatusOfLongJobs(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", numbered("", 5)...)
+		var n atomic.Int32
+		g.consume(fromQueue("q"), nil, func(context.Context, amqpjms.View) error {
+			if n.Add(1) == 1 {
+				return io.EOF
+			}
+			time.Sleep(45 * time.Second)
+			return nil
+		})
+		time.Sleep(35 * time.Second)
+		assert.NoError(t, g.consumer().Err)
+		time.Sleep(45 * time.Second)
+		assert.NoError(t, g.consumer().Err)
+		time.Sleep(10 * time.Minute)
+	})
+}
+
+func TestReplyForgetsOldFailure(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		d := g.slow()
+		g.dial()
+		to := "tmp"
+		v := viewAsReceived(&amqp.Message{Value: "x", Annotations: amqp.Annotations{"x-opt-jms-reply-to": int8(2)}, Properties: &amqp.MessageProperties{MessageID: "1", ReplyTo: &to}})
+		assert.NoError(t, g.Reply(t.Context(), v, amqpjms.NewText("0")))
+		d.Store(int64(400 * time.Millisecond))
+		assert.Error(t, g.Reply(g.within(100*time.Millisecond), v, amqpjms.NewText("1")))
+		time.Sleep(time.Minute)
+		assert.NoError(t, g.Reply(t.Context(), v, amqpjms.NewText("2")))
+		d.Store(0)
+		time.Sleep(time.Second)
+		err := g.Reply(t.Context(), v, amqpjms.NewText("3"))
+		assert.NotErrorIs(t, err, amqpjms.ErrPermanent)
+		assert.Len(t, g.stored("tmp"), 4)
+	})
+}
+
+func TestWindowDoesNotReadPastSuspect(t *testing.T) {
+	withRigs(t, map[string]bool{"fresh first": true, "slow killer": false}, func(t *testing.T, g *rig, fresh bool) {
+		g.dial()
+		if fresh {
+			g.publish("q", "new")
+		}
+		group := "a"
+		for _, s := range numbered("a/", 200) {
+			g.broker.Publish("q", must((&amqp.Message{Value: s, Header: &amqp.MessageHeader{DeliveryCount: 8}, Properties: &amqp.MessageProperties{GroupID: &group}}).MarshalBinary()))
+		}
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Handlers: 16}, func(_ context.Context, v amqpjms.View) error {
+			if strings.HasPrefix(textIn(v), "a/") {
+				time.Sleep(20 * time.Second)
+			}
+			return nil
+		})
+		time.Sleep(map[bool]time.Duration{true: 4 * time.Second, false: 14 * time.Second}[fresh])
+		assert.LessOrEqual(t, g.consumer().Held, 18)
+	})
+}
