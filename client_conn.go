@@ -62,7 +62,7 @@ type connection struct {
 	requesters                    pace.Breaker[Destination] // by their temporary destinations
 
 	mu      sync.Mutex // guards the fields below, and users and used of the senders
-	senders map[Destination]*sender
+	senders map[senderKey]*sender
 	uses    uint64
 	closed  bool
 }

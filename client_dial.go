@@ -352,7 +352,7 @@ func newConnection(c *Client, e endpoint.Endpoint, conn *amqp.Conn, t *transport
 	if e.ServiceBus {
 		peer = ServiceBus()
 	}
-	k := &connection{client: c, address: e.Address(), amqp: conn, transport: t, peer: cmp.Or(c.options.Peer, peer), senders: map[Destination]*sender{}}
+	k := &connection{client: c, address: e.Address(), amqp: conn, transport: t, peer: cmp.Or(c.options.Peer, peer), senders: map[senderKey]*sender{}}
 	if k.broker = peer; !peer.hasProduct() {
 		k.broker = k.peer
 	}

@@ -45,11 +45,16 @@ func messageEncoder(ctx context.Context, p Producer, m *Message, now time.Time, 
 
 // publish is like send, but as in JMS a topic needs no subscribers.
 func (c *Client) publish(ctx context.Context, to Destination, encode encoder) error {
-	err := c.deliver(ctx, to, encode)
-	if to.Kind.IsTopic() && c.isUnroutable(err) {
-		err = nil
-	}
+	err := c.published(to, c.deliver(ctx, to, encode))
 	c.sends.add(1, err)
+	return err
+}
+
+// published returns the result of a send, or nil if it only found a topic without subscribers.
+func (c *Client) published(to Destination, err error) error {
+	if to.Kind.IsTopic() && c.isUnroutable(err) {
+		return nil
+	}
 	return err
 }
 
@@ -86,17 +91,29 @@ func (c *Client) send(ctx context.Context, to Destination, encode encoder) error
 	return err
 }
 
-// deliver sends a message. It tries another link or connection only while nothing of it has left.
 func (c *Client) deliver(ctx context.Context, to Destination, encode encoder) error {
+	return c.onConnection(ctx, to, func(k *connection) error { return k.send(ctx, to, encode) })
+}
+
+// checkTarget returns an error for a destination that a Client cannot send to.
+func checkTarget(to Destination) error {
 	if to.IsZero() || to.isDynamic() {
 		return ErrNotSent.mark(invalid("destination", to.String(), `want one with a name, such as Queue.Named("orders")`))
+	}
+	return nil
+}
+
+// onConnection calls send. It tries another link or connection only while nothing has left.
+func (c *Client) onConnection(ctx context.Context, to Destination, send func(*connection) error) error {
+	if err := checkTarget(to); err != nil {
+		return err
 	}
 	for newLink := false; ; {
 		k, err := c.connection(ctx)
 		if err != nil {
 			return notSent(to, err)
 		}
-		switch err := k.send(ctx, to, encode); {
+		switch err := send(k); {
 		case err == nil, errors.Is(err, ErrOutcomeUnknown):
 			return err
 		case k.lost() && !errors.Is(err, ErrNotAccepted):

@@ -13,9 +13,14 @@ import (
 // errLinkEnded marks a message that did not leave, because its link had ended.
 const errLinkEnded = reason("the link has ended")
 
+// A senderKey identifies a sender in the cache.
+type senderKey struct {
+	to Destination
+}
+
 // A sender is the cached link of a connection to a destination.
 type sender struct {
-	to    Destination
+	senderKey
 	gate  sendGate
 	close func()
 	users int
@@ -32,54 +37,77 @@ type sender struct {
 // transfer sends an encoded message once, and waits for its outcome. After an error that matches
 // ErrOutcomeUnknown, go-amqp may still read the message. After any other, it will never arrive.
 func (k *connection) transfer(ctx context.Context, to Destination, encoded []byte) error {
-	s := k.holdSender(to)
+	s := k.holdSender(senderKey{to: to})
 	defer k.releaseSender(s)
-	select {
-	case <-s.ready:
-	case <-ctx.Done():
-		return ctx.Err()
+	return k.transferOn(ctx, s, encoded)
+}
+
+// transferOn is transfer for a sender that is held.
+func (k *connection) transferOn(ctx context.Context, s *sender, encoded []byte) error {
+	if err := s.await(ctx); err != nil {
+		return err
 	}
-	if s.err != nil {
-		return s.err
+	if err := s.takeTurn(ctx, len(encoded)); err != nil {
+		return err
 	}
-	receipt, err := k.startTransfer(ctx, s, encoded)
+	receipt, err := s.gate.pass(ctx, func() (amqp.SendReceipt, error) { return k.handOver(s, encoded) })
 	if err != nil {
 		return err
 	}
 	return k.awaitTransfer(ctx, s, &receipt)
 }
 
-// startTransfer waits until the peer has room, and sends a message on a sender that is held and
-// attached. Messages leave in the order of these calls, and any number may await their outcomes.
-func (k *connection) startTransfer(ctx context.Context, s *sender, encoded []byte) (amqp.SendReceipt, error) {
-	if s.maxMessage > 0 && uint64(len(encoded)) > s.maxMessage {
-		return amqp.SendReceipt{}, &amqp.Error{Condition: amqp.ErrCondMessageSizeExceeded, Description: fmt.Sprintf("message of %d bytes, the link takes at most %d", len(encoded), s.maxMessage)}
+// await waits until a held sender is attached.
+func (s *sender) await(ctx context.Context) error {
+	select {
+	case <-s.ready:
+		return s.err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// fits returns an error if the link takes no message of this size.
+func (s *sender) fits(size int) error {
+	if s.maxMessage > 0 && uint64(size) > s.maxMessage {
+		return &amqp.Error{Condition: amqp.ErrCondMessageSizeExceeded, Description: fmt.Sprintf("message of %d bytes, the link takes at most %d", size, s.maxMessage)}
+	}
+	return nil
+}
+
+// takeTurn waits until the peer has room for a message. Unless it fails, the caller is in the gate.
+func (s *sender) takeTurn(ctx context.Context, size int) error {
+	if err := s.fits(size); err != nil {
+		return err
 	}
 	if err := s.gate.enter(ctx); err != nil {
-		return amqp.SendReceipt{}, err
+		return err
 	}
 	if err := s.link.AwaitRoom(ctx); err != nil {
 		s.gate.leave()
-		return amqp.SendReceipt{}, fmt.Errorf("the broker takes no more messages for now (flow control): %w", err)
+		return fmt.Errorf("the broker takes no more messages for now (flow control): %w", err)
 	}
-	return s.gate.pass(ctx, func() (amqp.SendReceipt, error) {
-		before := s.link.Deliveries()
-		receipt, err := s.amqp.SendWithReceipt(context.Background(), amqp.NewMessage(encoded), nil)
-		if err == nil && s.link.Deliveries() == before { // the link has ended, and go-amqp is about to learn why
-			_, err = receipt.Wait(context.Background())
-		}
-		if !endsLink(err) {
-			return receipt, err
-		}
-		k.dropSender(s)
-		if s.link.Seal(); s.link.Deliveries() == before {
-			return receipt, errLinkEnded.mark(err)
-		}
-		return receipt, outcomeUnknown(err)
-	})
+	return nil
 }
 
-// awaitTransfer returns nil once the peer has accepted a message of startTransfer.
+// handOver gives go-amqp a message whose turn it is. Any number of them may await their outcomes.
+func (k *connection) handOver(s *sender, encoded []byte) (amqp.SendReceipt, error) {
+	before := s.link.Deliveries()
+	receipt, err := s.amqp.SendWithReceipt(context.Background(), amqp.NewMessage(encoded), nil)
+	if err == nil && s.link.Deliveries() == before { // the link has ended, and go-amqp is about to learn why
+		_, err = receipt.Wait(context.Background())
+	}
+	if !endsLink(err) {
+		return receipt, err
+	}
+	k.dropSender(s)
+	if s.link.Seal(); s.link.Deliveries() == before {
+		return receipt, errLinkEnded.mark(err)
+	}
+	return receipt, outcomeUnknown(err)
+}
+
+// awaitTransfer returns nil once the peer has accepted a message of handOver.
 func (k *connection) awaitTransfer(ctx context.Context, s *sender, receipt *amqp.SendReceipt) error {
 	state, err := receipt.Wait(ctx)
 	if err != nil {
@@ -122,14 +150,14 @@ func endsLink(err error) bool {
 }
 
 // holdSender returns the sender for a destination, which stays open until releaseSender.
-func (k *connection) holdSender(to Destination) *sender {
+func (k *connection) holdSender(key senderKey) *sender {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	s := k.senders[to]
+	s := k.senders[key]
 	if s == nil {
 		ctx, cancel := context.WithCancel(k.ctx)
-		s = &sender{to: to, gate: newSendGate(), close: cancel, ready: make(chan struct{})}
-		k.senders[to] = s
+		s = &sender{senderKey: key, gate: newSendGate(), close: cancel, ready: make(chan struct{})}
+		k.senders[key] = s
 		k.spawnLocked(&k.flushing, func() { k.serveSender(ctx, s) })
 	}
 	k.uses++
@@ -143,10 +171,10 @@ func (k *connection) releaseSender(s *sender) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	s.users--
-	if k.senders[s.to] == s && s.isWorn() {
-		delete(k.senders, s.to)
+	if k.senders[s.senderKey] == s && s.isWorn() {
+		delete(k.senders, s.senderKey)
 	}
-	if s.users == 0 && k.senders[s.to] != s {
+	if s.users == 0 && k.senders[s.senderKey] != s {
 		s.close()
 	}
 	k.trim()
@@ -165,8 +193,8 @@ func (s *sender) isWorn() bool {
 func (k *connection) dropSender(s *sender) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.senders[s.to] == s {
-		delete(k.senders, s.to)
+	if k.senders[s.senderKey] == s {
+		delete(k.senders, s.senderKey)
 	}
 	s.close()
 }
@@ -183,7 +211,7 @@ func (k *connection) trim() {
 		if oldest == nil {
 			return
 		}
-		delete(k.senders, oldest.to)
+		delete(k.senders, oldest.senderKey)
 		oldest.close()
 	}
 }
