@@ -7,7 +7,8 @@
 # test-long    runs property tests at full size, builds for other platforms, and gives each fuzz
 #              target FUZZ inputs
 # staticcheck  runs staticcheck; .ci/staticcheck says which old lines are exempt
-# compatible   checks that programs written for a release still compile
+# compatible   checks that programs written for a release still compile and behave the same, and
+#              that what they stored still loads
 # lint         runs staticcheck and govulncheck, which needs the Go vulnerability database
 #
 # bench-peers       is like bench, with Qpid JMS, proton-j, Broker-J, Artemis and ActiveMQ Classic

@@ -309,7 +309,7 @@ func ExampleClient_Send() {
 
 	order := amqpjms.NewText("3 apples")
 	order.GroupID = amqpjms.Some("customer-7")
-	order.Properties = []amqpjms.Entry{{Name: "quantity", Value: 3}}
+	order.Properties = []amqpjms.Entry{{Name: "quantity", Value: int32(3)}}
 	stamp, err := client.Send(ctx, amqpjms.Producer{Destination: amqpjms.Queue.Named("orders")}, order)
 	switch {
 	case errors.Is(err, amqpjms.ErrOutcomeUnknown):
