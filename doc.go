@@ -16,7 +16,8 @@
 // broker, a [Selector] decides which messages a consumer wants, and [Groups] which of them it may get.
 //
 // A service starts with [Dial]. Its [Client] sends, requests, replies and consumes at least once, and
-// reconnects by itself; see docs/services.md. The rest of the package works without it.
+// reconnects by itself; see docs/services.md. [Client.SendAll] and [Client.ConsumeBatches] work on many
+// messages at once, and [Client.Status] serves health checks. The rest of the package works without it.
 //
 // The manual is in the directory docs. docs/messages.md says where each JMS field is in an AMQP
 // message, and docs/deviations.md where this package differs from Qpid JMS and the brokers.

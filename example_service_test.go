@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"database/sql"
 	"encoding/json"
 	"errors"
 	"expvar"
@@ -405,6 +406,141 @@ func ExampleClient_Forward() {
 	if err != nil {
 		log.Print(err)
 	}
+}
+
+// An outbox relay sends the rows of a table in order, and deletes them up to the first that failed.
+func ExampleClient_SendAll() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	db, err := sql.Open("postgres", "dbname=shop") // import your driver
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer db.Close()
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(context.Background())
+
+	events := amqpjms.Producer{Destination: amqpjms.Queue.Named("events")}
+	relay := func(ctx context.Context) error {
+		rows, err := db.QueryContext(ctx, "SELECT id, body FROM outbox ORDER BY seq LIMIT 1000")
+		if err != nil {
+			return err
+		}
+		defer rows.Close()
+		var ids []string
+		var messages []*amqpjms.Message
+		for rows.Next() {
+			var id, body string
+			if err := rows.Scan(&id, &body); err != nil {
+				return err
+			}
+			m := amqpjms.NewText(body)
+			m.Properties = []amqpjms.Entry{{Name: "eventId", Value: id}} // lets a receiver recognize a duplicate
+			ids, messages = append(ids, id), append(messages, m)
+		}
+		sending, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		results, sendErr := client.SendAll(sending, events, messages)
+		for i := 0; i < len(results) && results[i].Err == nil && err == nil; i++ {
+			_, err = db.ExecContext(ctx, "DELETE FROM outbox WHERE id = $1", ids[i])
+		}
+		return errors.Join(rows.Err(), sendErr, err)
+	}
+	for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+		if err := relay(ctx); err != nil {
+			log.Print(err)
+		}
+	}
+}
+
+// A sink stores each batch in one database transaction. A message that is not a sale becomes a dead
+// letter, and the rest of its batch is stored.
+func ExampleClient_ConsumeBatches() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	db, err := sql.Open("postgres", "dbname=shop") // import your driver
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer db.Close()
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(context.Background())
+
+	sales := amqpjms.Consumer{Destination: amqpjms.Queue.Named("sales")}
+	options := &amqpjms.ConsumeOptions{Batch: 500, DeadLetter: amqpjms.Queue.Named("sales.dead")}
+	err = client.ConsumeBatches(ctx, sales, options, func(ctx context.Context, batch []amqpjms.View) error {
+		tx, err := db.BeginTx(ctx, nil)
+		if err != nil {
+			return err
+		}
+		defer tx.Rollback()
+		for _, v := range batch {
+			var sale struct{ ID, Cents int64 }
+			if body, err := v.Payload(); err != nil || json.Unmarshal(body, &sale) != nil || sale.ID == 0 {
+				return amqpjms.Permanent(errors.New("want a sale with an id, as JSON"))
+			}
+			const insert = "INSERT INTO sales (id, cents) VALUES ($1, $2) ON CONFLICT (id) DO NOTHING"
+			if _, err := tx.ExecContext(ctx, insert, sale.ID, sale.Cents); err != nil {
+				return err
+			}
+		}
+		return tx.Commit()
+	})
+	if err != nil {
+		log.Print(err)
+	}
+}
+
+// A job empties a queue and exits. It fails if it has not finished within ten minutes.
+func ExampleClient_Consume_untilEmpty() {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
+	defer cancel()
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	reports := amqpjms.Consumer{Destination: amqpjms.Queue.Named("reports")}
+	options := &amqpjms.ConsumeOptions{UntilEmpty: true, Attempts: 5, DeadLetter: amqpjms.Queue.Named("reports.dead")}
+	err = client.Consume(ctx, reports, options, func(_ context.Context, report amqpjms.View) error {
+		text, err := report.Text()
+		if err != nil {
+			return amqpjms.Permanent(err)
+		}
+		_, err = fmt.Println(text.Or(""))
+		return err
+	})
+	if err := errors.Join(err, client.Close(context.Background())); err != nil {
+		log.Fatal(err) // messages may be left
+	}
+}
+
+// These messages for Client.Send hold JSON, bytes and a map.
+func ExampleMessage_bodies() {
+	order := map[string]any{"article": "apples", "quantity": 3}
+	encoded, err := json.Marshal(order)
+	if err != nil {
+		log.Fatal(err)
+	}
+	asJSON := amqpjms.NewText(string(encoded))
+	asJSON.Properties = []amqpjms.Entry{{Name: "_type", Value: "com.example.Order"}} // for Spring
+
+	asBytes := &amqpjms.Message{Body: amqpjms.BytesBody([]byte{0xca, 0xfe})}
+
+	body, err := amqpjms.MapBody(map[string]any{"article": "apples", "quantity": int32(3)})
+	if err != nil {
+		log.Fatal(err)
+	}
+	asMap := &amqpjms.Message{Body: body}
+
+	fmt.Println(asJSON.Body.Kind(), asBytes.Body.Kind(), asMap.Body.Kind())
+	// Output: TextMessage BytesMessage MapMessage
 }
 
 // A handler is a function of a View, so its unit test needs no broker.
