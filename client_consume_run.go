@@ -65,6 +65,9 @@ func (s *consumption) run(ctx context.Context, link workSource, h handler) (done
 	r := newWorkRun(s.workers, s, link, s.window, s.options.Batch)
 	r.givesUp, r.batchWait, r.tally = true, s.options.BatchWait, &s.monitor.workTally
 	r.handle = func(ctx context.Context, part []*work) (Outcome, error) { return Accepted, h.call(ctx, part) }
+	if s.options.UntilEmpty {
+		r.endWhenEmpty(s.link)
+	}
 	s.monitor.run.Store(r)
 	defer s.monitor.run.Store(nil)
 	err := r.run(ctx)
@@ -78,6 +81,8 @@ func (s *consumption) run(ctx context.Context, link workSource, h handler) (done
 		return true, cause
 	case errors.Is(err, errWorkDone), r.tally.left() <= 0:
 		return true, nil
+	case errors.Is(err, errUnconfirmed):
+		return true, err
 	case cause == nil && s.workers.Consumer.Browse && s.options.endsByItself():
 		return true, fmt.Errorf("amqpjms: browse %s: the link was lost, and a new one would start over: %w", quoteDestination(s.workers.Consumer.Destination), err)
 	}

@@ -43,7 +43,7 @@ func (r *workRun) load() window.Load {
 // issueCredit asks for as many messages as the window has room for. It waits until that at least
 // doubles the credit, so that few frames keep messages coming. r.mu is held.
 func (r *workRun) issueCredit() error {
-	if r.draining {
+	if r.draining || r.empty.awaitsAnswer() {
 		return nil
 	}
 	load := r.load()
@@ -106,6 +106,7 @@ func (r *workRun) settled(works []*work, err error) {
 	}
 	for _, w := range works {
 		r.held, r.bytes = r.held-1, r.bytes-w.size
+		r.empty.settled(w)
 		if w.pauses > 1 {
 			r.failing--
 		}
@@ -131,6 +132,7 @@ const errWorkDone = reason("the work is done")
 type workTally struct {
 	limit                     int // of handled and givenUp together; 0 for none
 	handled, retried, givenUp atomic.Int64
+	lostLinks                 lostLinks // for an emptyWatch; the lock of the current run guards it
 }
 
 // left returns how many more messages the consumer may finish.

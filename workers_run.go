@@ -56,9 +56,10 @@ type workPolicy interface {
 //
 // # Goroutines
 //
-// The caller's goroutine waits, and then stops the run. One goroutine receives. A job that can be
-// handled starts a goroutine, which goes on with further jobs until there is none. Timers end
-// pauses and the wait for a returned message (workers_return.go).
+// The caller's goroutine waits, or asks the broker whether it has more (workers_empty.go), and then
+// stops the run. One goroutine receives. A job that can be handled starts a goroutine, which goes on
+// with further jobs until there is none. Timers end pauses and the wait for a returned message
+// (workers_return.go).
 //
 // # The lock
 //
@@ -73,6 +74,7 @@ type workRun struct {
 	givesUp   bool // a group continues after any outcome, even if the message comes back
 	batchWait time.Duration
 	tally     *workTally
+	empty     *emptyWatch // nil unless the run ends when the broker has no more
 
 	stopping       <-chan struct{} // the caller's context
 	working        context.Context // of handlers; it ends with the link, or after Grace
@@ -127,6 +129,9 @@ func (r *workRun) run(ctx context.Context) error {
 	r.startReceiving(lasting)
 	if r.sorting {
 		r.restoreOrder(lasting)
+	}
+	if r.empty != nil {
+		r.awaitEmpty(ctx)
 	}
 	select {
 	case <-r.stopping:
@@ -225,6 +230,9 @@ func (r *workRun) take(m *amqp.Message) {
 	defer r.unlock()
 	r.arrived(w)
 	r.enqueue(w)
+	if r.empty != nil {
+		r.watchArrival(w)
+	}
 	r.start()
 }
 
@@ -287,7 +295,7 @@ func (r *workRun) batchIsDue() bool {
 		return false
 	}
 	wait := r.batchWait - time.Since(works[0].arrived)
-	if wait <= 0 || r.credit <= 0 || r.draining {
+	if wait <= 0 || r.credit <= 0 || r.draining || r.empty.isDry() {
 		return true
 	}
 	if r.batching == nil {

@@ -72,6 +72,9 @@ func (r *workRun) releaseRest(ctx context.Context) error {
 	r.forgetAll()
 	if r.lost {
 		r.window.Lost(r.held + r.credit)
+		if r.empty != nil {
+			r.watchLoss()
+		}
 	}
 	end, lost, rest := r.end, r.lost, r.queue.rest()
 	r.unlock()

@@ -31,6 +31,9 @@ type Broker struct {
 	// IgnoresBegin reports whether a begin gets no answer. It may be nil.
 	IgnoresBegin func(connection, channel int) bool
 
+	// IgnoresDrain reports whether a drain gets no answer. It may be nil.
+	IgnoresDrain func() bool
+
 	// Node, if not nil, serves every address in place of the broker's queues and topics.
 	Node Node
 

@@ -133,7 +133,7 @@ func (c *connection) frame(channel uint16, body []byte) bool {
 			l.credit = number(at(fields, 5)) + number(at(fields, 6)) - l.count
 			l.from.deliver()
 			l.serveNode()
-			if drain := at(fields, 8); len(drain) > 0 && drain[0] == 0x41 {
+			if ignores := c.broker.IgnoresDrain; isTrue(at(fields, 8)) && (ignores == nil || !ignores()) {
 				l.count += l.credit
 				l.credit = 0
 				c.flow(l, true)

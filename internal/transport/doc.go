@@ -16,6 +16,8 @@
 //     that ends there. Senders never get that far; see [Link.Worn].
 //   - When the peer advances a receiver's delivery-count, which go-amqp ignores, its flow asks for an
 //     echo, and go-amqp's flows get the right count. That restores the credit.
+//   - [Link.Drain] sends a flow of its own, as go-amqp drains only with a credit of 0. go-amqp does
+//     not see the drain flag of the answer.
 //
 // From the peer:
 //   - An extended frame header is removed, as go-amqp cannot skip it.

@@ -119,16 +119,19 @@ func (l *Link) stateCredit(f *frame) {
 }
 
 // followCount notes the credit of a receiver that the peer has used up without messages. Unless that
-// answers a drain, it has go-amqp issue the credit again.
+// answers go-amqp's own drain or a last [Link.Drain], it has go-amqp issue the credit again.
 func (l *Link) followCount(f *frame, withinDelivery bool) {
-	count := l.received + l.skipped
+	count := l.received.Load() + l.skipped
 	if withinDelivery { // which the peer may have counted already
 		count++
 	}
 	if ahead := f.number(flowCount, count) - count; int32(ahead) > 0 {
-		if l.skipped += ahead; !l.draining {
+		if l.skipped += ahead; !l.answerDrain() && !l.draining {
 			f.setFlag(flowEcho, true)
 		}
+	}
+	if !l.draining && f.flag(flowDrain) { // go-amqp would forget the credit that it has issued since
+		f.setFlag(flowDrain, false)
 	}
 }
 
@@ -136,12 +139,16 @@ func (l *Link) followCount(f *frame, withinDelivery bool) {
 func (c *Conn) outgoingFlow(f *frame) {
 	if s := c.sessions[f.channel]; s != nil {
 		f.setNumber(flowNextOutgoing, s.window.used)
+		for _, l := range s.links {
+			l.granted.noteWindows(f)
+		}
 	}
 	switch l := c.links[f.link(flowHandle)]; {
 	case l == nil || !f.has(flowHandle):
 	case l.receives:
 		l.draining = f.flag(flowDrain)
 		f.setNumber(flowCount, f.number(flowCount, 0)+l.skipped)
+		l.noteCredit(f)
 	default:
 		l.stateCredit(f)
 	}

@@ -18,7 +18,7 @@ type Link struct {
 	deliveries       atomic.Uint64
 	preSettles, worn atomic.Bool
 
-	received uint32 // a receiver's delivery-count as go-amqp has it; only the reader uses it
+	received atomic.Uint32 // a receiver's delivery-count as go-amqp has it
 
 	// Conn.mu guards these.
 	maxMessage uint64
@@ -26,7 +26,10 @@ type Link struct {
 	sealed     bool
 	credit     allowance // of a sender
 	skipped    uint32    // by how much the peer has advanced a receiver's delivery-count
-	draining   bool      // the last flow of a receiver had the drain flag
+	draining   bool      // go-amqp's last flow for a receiver had the drain flag
+	firstCount uint32    // a receiver's initial delivery-count
+	granted    grant
+	drain      drain
 }
 
 // attach starts to follow a link. c.mu is held.
@@ -56,7 +59,8 @@ func (c *Conn) attached(f *frame) {
 		if l.name != f.text(attachName) || l.receives == f.flag(attachRole) {
 			continue
 		}
-		c.in.links[f.link(attachHandle)], l.received = l, f.number(attachCount, 0)
+		c.in.links[f.link(attachHandle)], l.firstCount = l, f.number(attachCount, 0)
+		l.received.Store(l.firstCount)
 		if f.has(attachMaxMessage) {
 			r := wire.NewReader(f.fields[attachMaxMessage])
 			l.maxMessage = r.Ulong()
@@ -109,7 +113,7 @@ func (l *Link) arrived(preSettled bool) {
 	if l == nil {
 		return
 	}
-	if l.received++; preSettled {
+	if l.received.Add(1); preSettled {
 		l.preSettles.Store(true)
 	}
 }

@@ -1,0 +1,191 @@
+package clienttest
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/stretchr/testify/require"
+)
+
+func untilEmpty() *amqpjms.ConsumeOptions { return &amqpjms.ConsumeOptions{UntilEmpty: true} }
+
+func TestUntilEmptyEnds(t *testing.T) {
+	type row struct {
+		options amqpjms.ConsumeOptions
+		browse  bool
+		handled string
+		left    int
+	}
+	withRigs(t, map[string]row{
+		"defaults":     {handled: "a b c"},
+		"one held":     {options: amqpjms.ConsumeOptions{Held: 1}, handled: "a b c"},
+		"lower limit":  {options: amqpjms.ConsumeOptions{Limit: 2}, handled: "a b", left: 1},
+		"higher limit": {options: amqpjms.ConsumeOptions{Limit: 4}, handled: "a b c"},
+		"browser":      {browse: true, handled: "a b c", left: 3},
+	}, func(t *testing.T, g *rig, r row) {
+		g.dial()
+		g.publish("q", "a", "b", "c")
+		from, start := fromQueue("q"), time.Now()
+		from.Browse, r.options.UntilEmpty = r.browse, true
+		require.NoError(t, <-g.consume(from, &r.options, nil))
+		require.Less(t, time.Since(start), time.Second)
+		require.Equal(t, r.handled, g.handled.String())
+		require.Len(t, g.stored("q"), r.left)
+	})
+}
+
+func TestUntilEmptyNeedsAnAnswer(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.IgnoresDrain = func() bool { return true }
+		g.dial()
+		start := time.Now()
+		require.ErrorContains(t, <-g.consume(fromQueue("q"), untilEmpty(), nil), "did not say within 15s")
+		require.Equal(t, 15*time.Second, time.Since(start).Round(time.Second))
+		err := g.Consume(g.within(time.Second), fromQueue("q"), untilEmpty(), func(context.Context, amqpjms.View) error { return nil })
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+	})
+}
+
+func TestUntilEmptyDoesNotTrustOneAnswer(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		done := g.consume(fromQueue("q"), untilEmpty(), nil)
+		for _, page := range []string{"a", "b", "c"} {
+			time.Sleep(190 * time.Millisecond)
+			g.publish("q", page)
+		}
+		require.NoError(t, <-done)
+		require.Equal(t, "a b c", g.handled.String())
+	})
+}
+
+func TestUntilEmptyWaitsForHandlers(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", "first")
+		start := time.Now()
+		require.NoError(t, <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{UntilEmpty: true, Handlers: 4}, func(_ context.Context, v amqpjms.View) error {
+			switch time.Sleep(time.Second); {
+			case time.Since(start) < 20*time.Second:
+				return errors.New("not yet")
+			case textIn(v) == "first":
+				return g.sendText("q", "follow-up")
+			}
+			return nil
+		}))
+		require.Equal(t, "first follow-up", g.handled.String())
+	})
+}
+
+// Artemis and ActiveMQ do not answer if messages use up the credit.
+func TestUntilEmptyAsksAgainAfterMessages(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		var asked atomic.Bool
+		g.broker.IgnoresDrain = func() bool { return !asked.Swap(true) }
+		g.dial()
+		done := g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{UntilEmpty: true, Held: 2}, nil)
+		for _, text := range []string{"a", "b"} {
+			time.Sleep(10 * time.Second)
+			g.publish("q", text)
+		}
+		g.publish("q", "c")
+		require.NoError(t, <-done)
+		require.Equal(t, "a b c", g.handled.String())
+	})
+}
+
+func TestUntilEmptyStartsTheLastBatch(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", "a", "b", "c", "d", "e")
+		var sizes []int
+		o := &amqpjms.ConsumeOptions{UntilEmpty: true, Batch: 3, BatchWait: time.Hour}
+		require.NoError(t, g.ConsumeBatches(g.within(time.Second), fromQueue("q"), o, func(_ context.Context, batch []amqpjms.View) error {
+			sizes = append(sizes, len(batch))
+			return nil
+		}))
+		require.Equal(t, []int{3, 2}, sizes)
+	})
+}
+
+func TestUntilEmptyLosesNoPreSettledMessageAtItsEnd(t *testing.T) {
+	for after := 200 * time.Millisecond; after < 250*time.Millisecond; after += 5 * time.Millisecond {
+		withRig(t, func(t *testing.T, g *rig) {
+			g.answer("q", amqptest.Answer{PreSettles: true})
+			g.dial()
+			done := g.consume(fromQueue("q"), untilEmpty(), nil)
+			time.Sleep(after)
+			g.publish("q", "a")
+			require.NoError(t, <-done)
+			require.Equal(t, 1, len(g.handled.String())+len(g.stored("q")), "sent after %v", after)
+		})
+	}
+}
+
+// A halfOpen is a connection whose peer does not learn of its end.
+type halfOpen struct{ net.Conn }
+
+func (c halfOpen) Close() error { return c.SetDeadline(time.Now()) }
+
+func TestUntilEmptyWaitsForTheMessagesOfALostLink(t *testing.T) {
+	type row struct {
+		noticed, ends time.Duration
+		handled       string
+	}
+	withRigs(t, map[string]row{
+		"noticed at once": {0, 0, "a"},
+		"noticed late":    {time.Minute, time.Minute, "a"},
+		"never noticed":   {time.Hour, 75 * time.Second, ""},
+	}, func(t *testing.T, g *rig, r row) {
+		first := halfOpen{g.broker.Dial()}
+		defer first.Conn.Close()
+		defer time.AfterFunc(r.noticed+time.Millisecond, func() { first.Conn.Close() }).Stop()
+		var dialed, cut atomic.Bool
+		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
+			if dialed.Swap(true) {
+				return g.broker.Dial(), nil
+			}
+			return first, nil
+		}
+		g.dial()
+		g.publish("q", "a")
+		start := time.Now()
+		require.NoError(t, <-g.consume(fromQueue("q"), untilEmpty(), func(ctx context.Context, _ amqpjms.View) error {
+			if !cut.Swap(true) {
+				first.Close()
+				<-ctx.Done()
+			}
+			return ctx.Err()
+		}))
+		require.Equal(t, r.handled, g.handled.String())
+		require.WithinDuration(t, start.Add(r.ends), time.Now(), 5*time.Second)
+		require.Equal(t, r.noticed > 0, strings.Contains(g.logs.String(), "take back the messages of a lost link"))
+	})
+}
+
+func TestUntilEmptyReportsMessagesThatKeepReturning(t *testing.T) {
+	withRigs(t, map[string]int{"one": 1, "several": 30}, func(t *testing.T, g *rig, bad int) {
+		g.options.Peer, g.broker.RequeuesRejected = amqpjms.BrokerJ(), true
+		g.dial()
+		for n := range bad {
+			g.publish("q", strconv.Itoa(n))
+		}
+		g.publish("q", "good")
+		require.ErrorContains(t, <-g.consume(fromQueue("q"), untilEmpty(), func(_ context.Context, v amqpjms.View) error {
+			if textIn(v) == "good" {
+				return nil
+			}
+			return amqpjms.Permanent(errors.New("bad"))
+		}), "set ConsumeOptions.DeadLetter")
+		require.Equal(t, "good", g.handled.String())
+		require.Len(t, g.stored("q"), bad)
+	})
+}

@@ -1,0 +1,212 @@
+package amqpjms
+
+import (
+	"context"
+	"fmt"
+	"hash/maphash"
+	"slices"
+	"time"
+
+	"github.com/amqpjms/amqpjms/internal/transport"
+)
+
+const (
+	// askAfter is how long credit must stay unused before the broker is asked whether it has more.
+	askAfter = 10 * time.Millisecond
+
+	// confirmAfter is the time between the two questions that end a run. One answer is no proof, as
+	// ActiveMQ also gives it at the end of a page of its store.
+	confirmAfter = 200 * time.Millisecond
+
+	// askLimit is how long a broker may send neither an answer nor a message.
+	askLimit = 15 * time.Second
+
+	// These are how long to wait for the messages of a lost link if it may have had some, and if it
+	// surely had. The second is longer than the minute after which brokers drop a silent connection.
+	takeBackWait  = 2 * time.Second
+	takeBackLimit = 75 * time.Second
+
+	// mostReturns is how often a message that was given up may come back before it counts as staying.
+	mostReturns = 20
+)
+
+// errUnconfirmed ends a run whose broker does not confirm that it has no more messages.
+const errUnconfirmed = reason("the source may not be empty")
+
+// An emptyWatch is the part of a run that ends it for ConsumeOptions.UntilEmpty. The run's lock guards it.
+//
+// Silence proves nothing, so a run that lacks work asks the broker with a drain. An answer that no
+// message precedes starts a batch that is not full. Two in a row end the run, if both were asked for
+// while no message was held or expected back.
+type emptyWatch struct {
+	link *transport.Link
+
+	taken       uint32 // messages so far
+	held        map[*work]struct{}
+	lastSettled uint64    // a fingerprint
+	lastNew     time.Time // when a message last arrived that had not been given up before
+
+	asking    time.Time // since when an answer is wanted, or zero
+	sent      bool      // the question is on its way, so no credit may be issued
+	counts    bool      // it was sent while nothing was held or expected
+	dry       bool      // no message has come since the last question that was answered
+	confirmed time.Time // when the first answer that counts came, or zero
+}
+
+// endWhenEmpty gives a run a watch. Call it before run, and after the tally is set.
+func (r *workRun) endWhenEmpty(link *transport.Link) {
+	r.empty = &emptyWatch{link: link, held: map[*work]struct{}{}}
+	if lost := r.tally.lostLinks; len(lost) > 0 {
+		r.seed = lost[0].seed
+	}
+}
+
+// awaitsAnswer and isDry are false for a run without a watch.
+func (e *emptyWatch) awaitsAnswer() bool { return e != nil && e.sent }
+func (e *emptyWatch) isDry() bool        { return e != nil && e.dry }
+
+func (e *emptyWatch) endQuestion() { e.asking, e.sent = time.Time{}, false }
+
+// settled notes a message that is no longer held. e may be nil.
+func (e *emptyWatch) settled(w *work) {
+	if e != nil {
+		delete(e.held, w)
+		e.lastSettled = w.sum
+	}
+}
+
+// watchArrival notes a message that has joined the queue. r.mu is held.
+func (r *workRun) watchArrival(w *work) {
+	e := r.empty
+	e.taken, e.held[w], e.dry, e.confirmed = e.taken+1, struct{}{}, false, time.Time{}
+	if !e.sent || r.credit <= 0 {
+		e.endQuestion()
+	}
+	r.tally.lostLinks = slices.DeleteFunc(r.tally.lostLinks, func(l lostLink) bool { return l.had[w.sum] })
+	switch {
+	case w.returns == 0:
+		e.lastNew = w.arrived
+	case w.returns >= mostReturns && w.arrived.Sub(e.lastNew) > time.Second && !e.holdsNew():
+		r.unconfirmed(fmt.Sprintf("the broker has delivered a message again %d times after it was given up: set ConsumeOptions.DeadLetter", w.returns))
+	}
+}
+
+func (e *emptyWatch) holdsNew() bool {
+	for w := range e.held {
+		if w.returns == 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// awaitEmpty asks the broker whenever that is due, until ctx or the run ends. It looks at intervals,
+// which costs a busy run less than waking for each change.
+func (r *workRun) awaitEmpty(ctx context.Context) {
+	tick := time.NewTicker(askAfter)
+	defer tick.Stop()
+	for warned := false; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.ended:
+			return
+		case <-tick.C:
+		}
+		r.mu.Lock()
+		r.readAnswer()
+		r.ask()
+		wait, idle := r.tally.lostLinks.wait(), r.held == 0 && r.empty.dry && time.Since(r.flowed) > takeBackWait
+		r.unlock()
+		if wait > 0 && idle && !warned {
+			warned = true
+			r.Logger.WarnContext(ctx, "amqpjms: waiting for the broker to take back the messages of a lost link",
+				"source", r.Consumer.Destination.String(), "limit", wait.Round(time.Second))
+		}
+	}
+}
+
+// ask sends a question if its answer could start a batch or end the run. r.mu is held.
+func (r *workRun) ask() {
+	e := r.empty
+	if e.sent || r.end != nil {
+		return
+	}
+	e.counts = r.held == 0 && len(r.absent) == 0 && r.tally.lostLinks.wait() <= 0
+	useful := e.counts || !e.dry && r.queue.free > 0
+	if !useful || r.credit <= 0 || time.Since(r.flowed) < askAfter || time.Since(e.confirmed) < confirmAfter {
+		e.endQuestion()
+		return
+	}
+	if e.asking.IsZero() {
+		e.asking = time.Now()
+	}
+	// The last answer leaves no credit, so that no message arrives when no handler will start.
+	e.sent = e.link.Drain(e.taken, uint32(r.credit), !e.confirmed.IsZero())
+}
+
+// readAnswer acts on the broker's answer, or on the lack of one. r.mu is held.
+func (r *workRun) readAnswer() {
+	e := r.empty
+	if e.asking.IsZero() {
+		return
+	}
+	answered, empty := e.link.Drained()
+	if !e.sent || !answered {
+		if min(time.Since(e.asking), time.Since(r.flowed)) >= askLimit {
+			r.unconfirmed(fmt.Sprintf("the broker did not say within %v whether it has more messages", askLimit))
+		}
+		return
+	}
+	e.endQuestion()
+	switch e.dry = empty; {
+	case !empty || !e.counts:
+	case e.confirmed.IsZero():
+		e.confirmed = time.Now()
+	default:
+		r.credit = 0
+		r.finish(errWorkDone)
+	}
+	r.start()
+}
+
+// unconfirmed ends the run with an error. r.mu is held.
+func (r *workRun) unconfirmed(why string) {
+	r.finish(errUnconfirmed.mark(fmt.Errorf("amqpjms: consume from %s until it is empty: %s", quoteDestination(r.Consumer.Destination), why)))
+}
+
+// A lostLink is an earlier link of a consumer. Until the broker notices the loss, it keeps that link's
+// messages and tells the next one that it has none. The return of any shows that it has noticed.
+type lostLink struct {
+	had   map[uint64]bool // fingerprints
+	seed  maphash.Seed    // of those, which later runs must use too
+	until time.Time       // after that, another consumer is assumed to have them
+}
+
+type lostLinks []lostLink
+
+// wait returns how much longer their messages are expected.
+func (links lostLinks) wait() (longest time.Duration) {
+	for _, l := range links {
+		longest = max(longest, time.Until(l.until))
+	}
+	return longest
+}
+
+// watchLoss tells the next run what this one had when its link was lost. r.mu is held.
+func (r *workRun) watchLoss() {
+	e, from := r.empty, &r.Consumer
+	if r.policy.flushes() || from.Destination.Kind.IsTopic() && from.Subscription == "" && !isFQQN(from.Destination) {
+		return // nothing comes back
+	}
+	had := map[uint64]bool{e.lastSettled: true} // if any outcome was lost, the last one was
+	for w := range e.held {
+		had[w.sum] = true
+	}
+	wait := takeBackWait
+	if silent := e.sent && time.Since(e.asking) > time.Second; silent || len(e.held) > 0 {
+		wait = takeBackLimit
+	}
+	expected := slices.DeleteFunc(r.tally.lostLinks, func(l lostLink) bool { return time.Until(l.until) <= 0 })
+	r.tally.lostLinks = append(expected, lostLink{had, r.seed, time.Now().Add(wait)})
+}
