@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -18,7 +19,7 @@ func browse(s streams, args []string) int {
 	flags := s.flags("browse")
 	from := targetFlags(flags)
 	b := &browser{printer: printerFlags(s, flags), consumer: amqpjms.Consumer{Browse: true}}
-	durationFlag(flags, &b.idle, "idle", 2*time.Second, "end after this `duration` without a message")
+	durationFlag(flags, &b.idle, "idle", 0, "end after this `duration` without a message (default: when the broker says that it has no more)")
 	flags.StringVar(&b.consumer.Selector, "selector", "", "show only messages that match this JMS `selector`")
 	if code, ok := parse(flags, args); !ok {
 		return code
@@ -26,12 +27,14 @@ func browse(s streams, args []string) int {
 	if flags.NArg() != 2 {
 		return s.fail(exitUsage, errors.New("browse takes flags, then a URL and a queue"))
 	}
+	waits := false
+	flags.Visit(func(f *flag.Flag) { waits = waits || f.Name == "idle" })
 	switch err := from.set(flags.Arg(0), flags.Arg(1)); {
 	case err != nil:
 		return s.fail(exitUsage, err)
 	case !from.destination.Kind.IsQueue():
 		return s.fail(exitUsage, errors.New("only a queue can be browsed"))
-	case b.idle <= 0:
+	case waits && b.idle <= 0:
 		return s.fail(exitUsage, errors.New("-idle must be positive"))
 	}
 	ctx, stop := context.WithCancelCause(context.Background())
@@ -44,15 +47,19 @@ func browse(s streams, args []string) int {
 	if b.count == 1 {
 		noun = "message"
 	}
-	s.errorf("%v: %d %s, none removed; ended after %v without a message (-idle)", from.destination, b.count, noun, b.idle)
+	end := "the broker has no more to show"
+	if waits {
+		end = fmt.Sprintf("ended after %v without a message (-idle)", b.idle)
+	}
+	s.errorf("%v: %d %s, none removed; %s", from.destination, b.count, noun, end)
 	return b.code
 }
 
 // A browser is a run of browse.
 type browser struct {
 	consumer amqpjms.Consumer
-	idle     time.Duration
-	stop     context.CancelCauseFunc // with nil at the regular end
+	idle     time.Duration           // 0 to ask the broker
+	stop     context.CancelCauseFunc // with nil when idle is over
 
 	mu sync.Mutex // guards the fields below
 	*printer
@@ -67,13 +74,14 @@ func (b *browser) run(ctx context.Context, c *amqpjms.Client, timeout time.Durat
 	unanswered := time.AfterFunc(timeout, func() { b.stop(fmt.Errorf("the broker did not open the queue within %v (-timeout)", timeout)) })
 	defer unanswered.Stop()
 	err := c.Consume(ctx, b.consumer, &amqpjms.ConsumeOptions{
-		Key:      func(amqpjms.View) (amqpjms.GroupKey, error) { return amqpjms.GroupKeyFrom("all") }, // keeps the queue's order
-		Attached: func() { unanswered.Stop(); b.attached() },
+		Key:        func(amqpjms.View) (amqpjms.GroupKey, error) { return amqpjms.GroupKeyFrom("all") }, // keeps the queue's order
+		Attached:   func() { unanswered.Stop(); b.attached() },
+		UntilEmpty: b.idle == 0,
 	}, func(_ context.Context, v amqpjms.View) error {
 		b.next(input{msg: v.Encoded()})
 		return nil
 	})
-	if cause := context.Cause(ctx); err == nil && cause != context.Canceled {
+	if cause := context.Cause(ctx); cause != context.Canceled && (err == nil || errors.Is(err, context.Canceled)) {
 		return cause
 	}
 	return err
@@ -86,7 +94,9 @@ func (b *browser) attached() {
 		b.stop(errors.New("the list may be incomplete: the link was lost"))
 		return
 	}
-	b.timer = time.AfterFunc(b.idle, func() { b.stop(nil) })
+	if b.idle > 0 {
+		b.timer = time.AfterFunc(b.idle, func() { b.stop(nil) })
+	}
 }
 
 // next prints a message or its error. Waiting for a pager does not count as idle.

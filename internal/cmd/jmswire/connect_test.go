@@ -85,6 +85,19 @@ func TestBrowseEnds(t *testing.T) {
 	}
 }
 
+func TestBrowseEndsWhenTheBrokerHasNoMore(t *testing.T) {
+	b := &amqptest.Broker{Product: artemis}
+	url := serve(t, b)
+	b.Publish("q", []byte(unhex(one)))
+	code, _, errs := jmswire("", "browse", url, "q")
+	require.Equal(t, exitOK, code, errs)
+	require.Contains(t, errs, "1 message, none removed; the broker has no more to show")
+
+	var cut strings.Builder
+	require.Equal(t, exitInput, run([]string{"browse", url, "q"}, nil, cutter{b}, &cut))
+	require.Regexp(t, "the list may be incomplete|the link was lost", cut.String())
+}
+
 // A cutter drops a broker's connections when something is printed.
 type cutter struct{ *amqptest.Broker }
 
@@ -109,6 +122,7 @@ func TestErrorsNameFlags(t *testing.T) {
 	}{
 		{artemis, "send -ttl 30000 % q x", exitUsage, "-ttl: want a number with a unit"},
 		{artemis, "send -delay 1d % q x", exitUsage, "-delay: want a number with a unit"},
+		{artemis, "browse -idle 0 % q", exitUsage, "-idle must be positive"},
 		{artemis, "browse -idle 2 % q", exitUsage, "-idle: want a number with a unit"},
 		{artemis, "send -ttl 1s -delay 2s % q x", exitInput, "(-ttl)"},
 		{artemis, "send -delay -1s % q x", exitInput, "(-delay)"},
