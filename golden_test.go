@@ -545,7 +545,7 @@ func deviationCases(t *testing.T) map[string]string {
 			all[slug] += set.name + ": " + strings.Join(list, ", ")
 		}
 	}
-	for slug, list := range groupDeviations(t) {
+	for slug, list := range scenarioDeviations(t, "testdata/broker-j-groups/*.txt") {
 		slices.Sort(list)
 		all[slug] = "groups: " + strings.Join(list, ", ")
 	}
@@ -563,6 +563,13 @@ func deviationCases(t *testing.T) map[string]string {
 			list = list[:generated+1]
 		}
 		all[slug] = "selectors: " + strings.Join(list, ", ") + more
+	}
+	for slug, list := range scenarioDeviations(t, "internal/interop/testdata/queue-scenarios.txt") {
+		slices.Sort(list)
+		if all[slug] != "" {
+			all[slug] += "; "
+		}
+		all[slug] += "queue: " + strings.Join(list, ", ")
 	}
 	return all
 }
@@ -590,11 +597,11 @@ func selectorDeviations(t *testing.T) map[string][]string {
 	return names
 }
 
-// groupDeviations returns the names of each deviation's group traces. The tests of internal/replay
-// check that these deviate.
-func groupDeviations(t *testing.T) map[string][]string {
+// scenarioDeviations returns the names of each deviation's group traces or queue scenarios. The tests
+// of internal/replay and internal/interop check that these deviate.
+func scenarioDeviations(t *testing.T, pattern string) map[string][]string {
 	t.Helper()
-	files, err := filepath.Glob("testdata/broker-j-groups/*.txt")
+	files, err := filepath.Glob(pattern)
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
 	names := map[string][]string{}
