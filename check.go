@@ -266,11 +266,14 @@ func (c *checker) schedules() {
 	created, _ := c.timestamp()
 	pending := c.m.schedules(created)
 	delay, _ := c.m.delays(true, false) // malformed sections are reported elsewhere
+	if request, err := delay.request(Some(created)); err == nil && request.Time <= created {
+		delay.form = DelayUnset // it is over when the message is sent
+	}
 	for _, s := range pending {
 		// live: other brokers' delays: Go to Go, delivery delay by AMQ_SCHEDULED annotations: Go to Go
 		c.each(s.place(), notADelay, func(p *Peer) bool {
 			delayed := delay.form.written() && p.Delay == delay.form || p.servesForm(delay.form)
-			return !delayed && !slices.ContainsFunc(pending, p.servesSchedule)
+			return !delayed && !c.m.mayBeHeld(p, pending, created)
 		})
 	}
 }

@@ -1106,3 +1106,22 @@ func TestCheckDoesNotAllocateForEachDuplicate(t *testing.T) {
 	}
 	require.Less(t, allocations(1000), 2*allocations(10))
 }
+
+func TestCheckReportsScheduleUnlessADelayHoldsTheMessage(t *testing.T) {
+	created := time.UnixMilli(1000)
+	for name, row := range map[string]struct {
+		peer     Peer
+		delay    amqp.Annotations
+		reported bool
+	}{
+		"later time":          {Artemis(), amqp.Annotations{"x-opt-delivery-time": int64(2000)}, false},
+		"past time":           {Artemis(), amqp.Annotations{"x-opt-delivery-time": int64(500)}, true},
+		"delay of 0":          {Artemis(), amqp.Annotations{"x-opt-delivery-delay": int64(0)}, true},
+		"Broker-J's own time": {BrokerJ(), amqp.Annotations{"x-qpid-not-valid-before": int64(2000)}, false},
+	} {
+		problems, err := CheckMessage(&amqp.Message{Annotations: row.delay, Properties: &amqp.MessageProperties{CreationTime: &created},
+			ApplicationProperties: map[string]any{"AMQ_SCHEDULED_CRON": "0 3 * * *"}, Value: "x"}, row.peer)
+		require.NoError(t, err, name)
+		assert.Equal(t, row.reported, strings.Contains(fmt.Sprint(problems), "AMQ_SCHEDULED_CRON"), "%s: %v", name, problems)
+	}
+}

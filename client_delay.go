@@ -3,7 +3,6 @@ package amqpjms
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 )
 
@@ -32,9 +31,10 @@ func (k *connection) checkSchedules(ctx context.Context, encoded []byte) error {
 	if err := m.Parse(encoded); err != nil {
 		return err
 	}
-	switch pending := m.schedules(time.Now().UnixMilli()); {
+	now := time.Now().UnixMilli()
+	switch pending := m.schedules(now); {
 	case len(pending) == 0 || !k.broker.hasTestedDelays():
-	case !slices.ContainsFunc(pending, k.broker.servesSchedule):
+	case !m.mayBeHeld(&k.broker, pending, now):
 		why := k.broker.Product + " would ignore it and deliver at once"
 		if k.peer.Delay.written() {
 			why += ": use Producer.DeliveryDelay"

@@ -113,7 +113,7 @@ func (p *Peer) servesForm(f DelayForm) bool {
 	return false
 }
 
-// A schedule is a request for later delivery in the spelling of ActiveMQ Classic or Artemis.
+// A schedule is a request for later delivery in a broker's own spelling.
 type schedule struct {
 	name     string
 	property bool // an application property, not a message annotation
@@ -126,4 +126,15 @@ func (p *Peer) servesSchedule(s schedule) bool {
 		prefix = "AMQ_SCHEDULED_"
 	}
 	return p.Product == productActiveMQ && strings.HasPrefix(s.name, prefix)
+}
+
+// ownSchedules returns the spellings that the product or a plugin may serve, though no live test shows it.
+func (p *Peer) ownSchedules() []schedule {
+	switch {
+	case p.isRabbitMQ():
+		return []schedule{{"x-delay", false}, {"x-delay", true}}
+	case p.Product == productBrokerJ:
+		return []schedule{{annotationNotBefore, false}}
+	}
+	return nil
 }

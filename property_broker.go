@@ -19,6 +19,7 @@ const (
 	propertyScheduledTime   = "_AMQ_SCHED_DELIVERY"
 	annotationPeriod        = "x-opt-delivery-period"
 	annotationCron          = "x-opt-delivery-cron"
+	annotationNotBefore     = "x-qpid-not-valid-before"
 )
 
 // A history is a set of things that brokers have done to a message. Each leaves properties behind
@@ -57,7 +58,7 @@ var (
 		{annotationPeriod, wasScheduled, productActiveMQ, startsSchedule},                                           // InboundTransformer
 		{annotationCron, wasScheduled, productActiveMQ, startsSchedule},                                             // InboundTransformer
 		{"x-opt-routing-type", wasRedirected, productArtemis, "overrides " + AnnotationDestination + " in routing"}, // AMQPMessage
-		{"x-qpid-not-valid-before", wasGivenUp, productBrokerJ, "treated as a delivery time"},                       // MessageMetaData_1_0
+		{annotationNotBefore, wasGivenUp, productBrokerJ, "treated as a delivery time"},                             // MessageMetaData_1_0
 		{"x-cc", wasRedirected, productRabbitMQ, "each send also routes the message by these keys"},                 // mc_amqp
 	}
 )
@@ -288,19 +289,31 @@ func namesSchedule(entries []Entry) bool {
 // schedules returns the schedules of the message that are not due at a time in milliseconds.
 func (m *RawMessage) schedules(now int64) (pending []schedule) {
 	for _, name := range scheduleNames {
-		annotation, _ := m.Annotation(name) // a malformed one counts as absent
-		if s := (schedule{name, false}); s.waits(rawValueOf("annotation", name, annotation), now) {
-			pending = append(pending, s)
-		}
-		if s := (schedule{name, true}); s.waits(m.trace(name), now) {
-			pending = append(pending, s)
+		for _, s := range [...]schedule{{name, false}, {name, true}} {
+			if m.waits(s, now) {
+				pending = append(pending, s)
+			}
 		}
 	}
 	return pending
 }
 
-// waits reports whether a value of the schedule asks for delivery after now.
-func (s schedule) waits(v Value, now int64) bool {
+// mayBeHeld reports whether a peer serves one of the message's pending schedules, or the message also
+// asks for a delay in the peer's own spelling.
+func (m *RawMessage) mayBeHeld(p *Peer, pending []schedule, now int64) bool {
+	return slices.ContainsFunc(pending, p.servesSchedule) ||
+		slices.ContainsFunc(p.ownSchedules(), func(s schedule) bool { return m.waits(s, now) })
+}
+
+// waits reports whether the message asks for delivery after now by a schedule.
+func (m *RawMessage) waits(s schedule, now int64) bool {
+	var v Value
+	if s.property {
+		v = m.trace(s.name)
+	} else {
+		annotation, _ := m.Annotation(s.name) // a malformed one counts as absent
+		v = rawValueOf("annotation", s.name, annotation)
+	}
 	if !v.Exists() || v.IsNull() {
 		return false
 	}
@@ -312,7 +325,7 @@ func (s schedule) waits(v Value, now int64) bool {
 	case err != nil: // as for a cron entry
 		text, _ := v.Text()
 		return text != Some("")
-	case s.name == propertyScheduledTime:
+	case s.name == propertyScheduledTime, s.name == annotationNotBefore:
 		return n > now
 	}
 	return n > 0

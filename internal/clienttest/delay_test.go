@@ -88,9 +88,18 @@ func TestClientRefusesIgnoredSchedule(t *testing.T) {
 		"null":                      {product: artemisProduct, properties: entry("AMQ_SCHEDULED_CRON", nil)},
 		"schedule that has run":     {product: artemisProduct, properties: entry("scheduledJobId", "ID:1"), annotations: cronAnnotation},
 		"a plugin's delay":          {product: artemisProduct, annotations: entry("x-delay", 5000)},
+		"with a plugin's delay":     {product: "RabbitMQ", properties: cron, annotations: entry("x-delay", 5000)},
+		"with that as a property":   {product: "RabbitMQ", properties: entry("x-delay", amqpjms.ValueOf("", 5000)), annotations: cron},
+		"with a plugin's 0":         {product: "RabbitMQ", properties: cron, annotations: entry("x-delay", 0), want: "CRON"},
+		"with another's plugin":     {product: artemisProduct, properties: cron, annotations: entry("x-delay", 5000), want: "CRON"},
+		"with Broker-J's time":      {product: brokerJProduct, properties: cron, annotations: entry("x-qpid-not-valid-before", int64(1)<<42)},
+		"with Broker-J's past time": {product: brokerJProduct, properties: cron, annotations: entry("x-qpid-not-valid-before", 5), want: "CRON"},
 		"unknown broker":            {properties: cron},
 	}, func(t *testing.T, g *rig, row row) {
 		g.broker.Product, g.options.AssumeScheduler = row.product, row.assume
+		if row.product == "RabbitMQ" { // which is not detected without a version
+			g.options.Peer = amqpjms.RabbitMQ()
+		}
 		g.dial()
 		p, m := toQueue("q"), &amqpjms.Message{Properties: row.properties, Annotations: row.annotations}
 		p.DeliveryDelay = row.delay
