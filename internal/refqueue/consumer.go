@@ -90,7 +90,7 @@ func (c *Consumer) Settle(ref amqpjms.Ref, outcome amqpjms.Outcome) bool {
 	case amqpjms.Rejected:
 		q.consume(m)
 		if q.options.DeadLetter != nil {
-			q.options.DeadLetter(m.encoded)
+			q.options.DeadLetter(q.outgoing(m, time.UnixMilli(m.arrived)))
 		}
 	case amqpjms.Released:
 		q.groups.Release(ref)

@@ -21,7 +21,8 @@ type Options struct {
 	LastValueKey string               // a message replaces the one with the same value of this property
 	NodeDefault  amqpjms.DeliveryMode // of messages that do not say whether they are durable
 
-	// DeadLetter, if not nil, gets the messages that consumers reject.
+	// DeadLetter, if not nil, gets the messages that consumers reject. They keep their original ttl
+	// and delay, which an [amqpjms.Change] can remove.
 	DeadLetter func(encoded []byte)
 }
 
@@ -177,8 +178,10 @@ func (q *Queue) parse(m *message) *amqpjms.RawMessage {
 	return &q.raw
 }
 
-// withHeader returns a copy of a message with another header.
+// withHeader returns a copy of a message with another header, and without the delivery annotations,
+// which were meant for this broker [amqp 3.2.2].
 func withHeader(raw *amqpjms.RawMessage, h amqpjms.Header) []byte {
 	const longestHeader = 20
-	return append(h.AppendTo(make([]byte, 0, longestHeader+len(raw.Rest))), raw.Rest...)
+	rest := raw.Rest[len(raw.DeliveryAnnotations):]
+	return append(h.AppendTo(make([]byte, 0, longestHeader+len(rest))), rest...)
 }

@@ -233,6 +233,31 @@ func TestRejectedMessageIsADeadLetter(t *testing.T) {
 	dead.gets(dead.consumer(""), "a/1")
 }
 
+func TestDeadLetterKeepsItsModeAndWasAcquired(t *testing.T) {
+	const onlyFirstAcquirer = "\x00\x53\x70\xc0\x05\x04@@@\x41"
+	b, dead := newBroker(t, assigned), newBroker(t, assigned)
+	b.options.NodeDefault = amqpjms.Persistent
+	b.options.DeadLetter = func(encoded []byte) { require.NoError(t, dead.Publish(encoded, at(0))) }
+	require.NoError(t, b.Publish([]byte(onlyFirstAcquirer+"\x00\x53\x77\xa1\x01a"), at(0)))
+	c := b.consumer("")
+	b.gets(c, "a/1")
+	c.Settle(b.refs["a"], amqpjms.Rejected)
+	dead.gets(dead.consumer(""), "a/1")
+	require.Equal(t, &amqp.MessageHeader{Durable: true, Priority: 4}, dead.headers["a"])
+}
+
+func TestDeliveryAnnotationsEndAtTheQueue(t *testing.T) {
+	encoded, err := (&amqp.Message{DeliveryAnnotations: amqp.Annotations{"x-hop": "1"}, Annotations: amqp.Annotations{"x-all": "2"}, Value: "a"}).MarshalBinary()
+	require.NoError(t, err)
+	b := newBroker(t, assigned)
+	require.NoError(t, b.Publish(encoded, at(0)))
+	d, _ := b.consumer("").Next(at(0))
+	var got amqp.Message
+	require.NoError(t, got.UnmarshalBinary(d.Encoded))
+	require.Empty(t, got.DeliveryAnnotations)
+	require.Equal(t, amqp.Annotations{"x-all": "2"}, got.Annotations)
+}
+
 func TestBadInputChangesNothing(t *testing.T) {
 	b := newBroker(t, assigned)
 	for name, encoded := range map[string]string{
