@@ -104,6 +104,8 @@ func (m *RawMessage) group(header string) (k GroupKey, text []byte, err error) {
 	switch {
 	case header == "": // groups are off
 		return GroupKey{}, nil, nil
+	case m == nil:
+		return GroupKey{}, nil, errNilMessage()
 	case !isGroupID(header):
 		v, err := m.ApplicationProperty(header)
 		if err != nil {

@@ -270,6 +270,9 @@ func (id ID) MarshalText() ([]byte, error) { return id.AppendMessageID(nil), nil
 // UnmarshalText sets id to what [ParseID] returns, or to no id for an empty text. On error it
 // leaves id unchanged.
 func (id *ID) UnmarshalText(text []byte) error {
+	if id == nil {
+		return errNilTarget()
+	}
 	if len(text) == 0 {
 		*id = ID{}
 		return nil

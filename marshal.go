@@ -159,7 +159,7 @@ func readNumberOrWords(text []byte, words func(string) error, plain *uint8) erro
 	if plain == nil {
 		return errNilTarget()
 	}
-	n, err := strconv.ParseUint(string(text), 10, 8)
+	n, err := strconv.ParseUint(string(bytes.TrimSpace(text)), 10, 8)
 	if err != nil {
 		return words(string(text))
 	}

@@ -301,6 +301,20 @@ func TestDecodingIntoEmbeddedNilPointer(t *testing.T) {
 	require.ErrorContains(t, json.Unmarshal([]byte(`{}`), &struct{ *Opt[int] }{}), "embed a type of your own")
 }
 
+func TestDecodingIntoEmbeddedNilID(t *testing.T) {
+	require.NotPanics(t, func() {
+		require.ErrorContains(t, xml.Unmarshal([]byte(`<r><N>3</N></r>`), &struct{ *ID }{}), "embeds this pointer")
+		require.ErrorContains(t, json.Unmarshal([]byte(`"ID:1"`), &struct{ *ID }{}), "embeds this pointer")
+	})
+}
+
+// encoding/xml allows this for any number that has no UnmarshalText.
+func TestXMLReadsNumbersBetweenSpaces(t *testing.T) {
+	var p Producer
+	require.NoError(t, xml.Unmarshal([]byte("<p><Mode>\n 2\n</Mode></p>"), &p))
+	require.Equal(t, Persistent, p.Mode)
+}
+
 func TestXMLReadsWords(t *testing.T) {
 	var p Producer
 	require.NoError(t, xml.Unmarshal([]byte("<p><Peer>artemis</Peer><Destination>\n topic://news\n</Destination></p>"), &p))
