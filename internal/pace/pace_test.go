@@ -27,7 +27,8 @@ func TestBreakerCountsFromFirstFailure(t *testing.T) {
 		"taken":     {Taken, 10 * time.Second, Patience},
 		"untried":   {Untried, 10 * time.Second, Patience},
 		"not taken": {NotTaken, 10 * time.Second, Patience - 10*time.Second},
-		"stuck":     {NotTaken, time.Minute, trial},
+		"stuck":     {NotTaken, Patience, trial},
+		"quiet":     {NotTaken, time.Minute, Patience},
 		"forgotten": {NotTaken, time.Hour, Patience},
 	} {
 		synctest.Test(t, func(t *testing.T) {
