@@ -56,6 +56,9 @@ type connection struct {
 	replies   lazy[*replyQueue]
 	scheduler lazy[bool]
 
+	coordinates lazy[bool]
+	lanes       pace.Lanes // of transactions
+
 	warnedOfForm, warnedOfTopic sync.Once // see warnOfDelay
 
 	oldSessions, oldSubscriptions pace.Cooldown

@@ -85,7 +85,7 @@ func (c *Client) Consume(ctx context.Context, from Consumer, o *ConsumeOptions, 
 	if handle == nil {
 		return errNilHandler()
 	}
-	return c.consume(ctx, from, o, handler{call: func(ctx context.Context, part []*work) error { return handle(ctx, part[0].view) }})
+	return c.consume(ctx, from, o, handler{call: func(ctx context.Context, _ *connection, part []*work) error { return handle(ctx, part[0].view) }})
 }
 
 // ConsumeBatches is like [Client.Consume], but passes several messages at once, in the order of their
@@ -98,7 +98,7 @@ func (c *Client) ConsumeBatches(ctx context.Context, from Consumer, o *ConsumeOp
 	if handle == nil {
 		return errNilHandler()
 	}
-	return c.consume(ctx, from, o, handler{batches: true, call: func(ctx context.Context, part []*work) error {
+	return c.consume(ctx, from, o, handler{batches: true, call: func(ctx context.Context, _ *connection, part []*work) error {
 		views := make([]View, len(part))
 		for i, w := range part {
 			views[i] = w.view
@@ -111,8 +111,9 @@ func errNilHandler() error { return invalid("handler", "nil", "want a function")
 
 // A handler is the user's function for any kind of Consume.
 type handler struct {
-	batches bool
-	call    func(context.Context, []*work) error
+	batches  bool
+	refusals *refusals // nil without transactions
+	call     func(context.Context, *connection, []*work) error
 }
 
 func (c *Client) consume(ctx context.Context, from Consumer, o *ConsumeOptions, h handler) error {
@@ -136,6 +137,11 @@ func (c *Client) consume(ctx context.Context, from Consumer, o *ConsumeOptions, 
 	err := c.attachUntilDone(running, c.life, from, &options, m.report, func(k *connection, from Consumer, open *OpenConsumer) (bool, error) {
 		s := &consumption{conn: k, options: &options, workers: options.workers(from), canceled: ctx.Done(), monitor: m, window: size}
 		s.link = k.transport.Link(open.Receiver.LinkName())
+		if s.transacted = h.refusals != nil; s.transacted {
+			if err := k.checkTransactions(running); err != nil {
+				return errors.Is(err, ErrUnsupported), err
+			}
+		}
 		if options.Attached != nil {
 			options.Attached()
 		}

@@ -40,16 +40,17 @@ func (k *connection) view(from Consumer, envelope *amqp.Message) (View, error) {
 
 // A consumption is the workPolicy of one attach of Consume.
 type consumption struct {
-	conn      *connection
-	options   *ConsumeOptions
-	workers   *Workers
-	link      *transport.Link
-	window    *window.Window
-	monitor   *monitor
-	stop      context.CancelCauseFunc
-	canceled  <-chan struct{}           // by the caller of Consume; derived contexts end a moment later
-	barrier   error                     // of a message that stays at the broker, and that no later one may overtake
-	lastStall atomic.Pointer[time.Time] // when it was logged
+	conn       *connection
+	options    *ConsumeOptions
+	workers    *Workers
+	link       *transport.Link
+	window     *window.Window
+	monitor    *monitor
+	transacted bool
+	stop       context.CancelCauseFunc
+	canceled   <-chan struct{}           // by the caller of Consume; derived contexts end a moment later
+	barrier    error                     // of a message that stays at the broker, and that no later one may overtake
+	lastStall  atomic.Pointer[time.Time] // when it was logged
 }
 
 // run handles messages until ctx or the link ends. It reports whether Consume is done, or may attach again.
@@ -64,7 +65,10 @@ func (s *consumption) run(ctx context.Context, link workSource, h handler) (done
 	})
 	r := newWorkRun(s.workers, s, link, s.window, s.options.Batch)
 	r.givesUp, r.batchWait, r.tally = true, s.options.BatchWait, &s.monitor.workTally
-	r.handle = func(ctx context.Context, part []*work) (Outcome, error) { return Accepted, h.call(ctx, part) }
+	r.handle = func(ctx context.Context, part []*work) (Outcome, error) { return Accepted, h.call(ctx, s.conn, part) }
+	if s.transacted {
+		r.commit, r.recall, r.seed = newCommitQueue(s, r, h.refusals).add, h.refusals.recall, h.refusals.seed
+	}
 	if s.options.UntilEmpty {
 		r.endWhenEmpty(s.link)
 	}
@@ -77,8 +81,10 @@ func (s *consumption) run(ctx context.Context, link workSource, h handler) (done
 	}
 	cause := context.Cause(ctx)
 	switch {
-	case errors.Is(cause, errTooLarge):
+	case errors.Is(cause, errTooLarge), errors.Is(cause, ErrUnsupported):
 		return true, cause
+	case errors.Is(err, ErrUnsupported): // no transaction can have the sessions that it needs
+		return true, err
 	case errors.Is(err, errWorkDone), r.tally.left() <= 0:
 		return true, nil
 	case errors.Is(err, errUnconfirmed):
@@ -93,6 +99,9 @@ func (s *consumption) view(envelope *amqp.Message) (View, error) {
 	v, err := s.conn.view(s.workers.Consumer, envelope)
 	if (errors.Is(err, errTooLarge) || errors.Is(err, errDropped)) && !s.flushes() {
 		s.barrier = err
+	}
+	if s.transacted && s.flushes() { // those that have come are still handled, or they would be lost
+		s.stop(&ValueError{What: "message from", Value: s.workers.Consumer.Destination.brief(), Err: ErrUnsupported.because("pre-settled by the broker, so it cannot be in a transaction")})
 	}
 	return v, cmp.Or(s.barrier, err)
 }
@@ -128,13 +137,16 @@ func (s *consumption) failed(ctx context.Context, part []*work, err error) decis
 		log.ErrorContext(ctx, "amqpjms: message given up and rejected", "error", err)
 		return settleAs(Rejected)
 	}
-	d.err = err // a retry repeats only the copy
 	log = log.With("to", s.options.DeadLetter.String())
-	if err := s.deadLetter(ctx, d); err != nil {
+	if d.err == nil || d.uncommitted == nil { // otherwise err is that of the copy
+		d.err = err // a retry repeats only the copy
+		err = s.deadLetter(ctx, d)
+	}
+	if err != nil {
 		log.ErrorContext(ctx, "amqpjms: cannot move a message to the dead-letter queue, will retry", "reason", summary(d.err), "error", err)
 		return tryAgain()
 	}
-	log.ErrorContext(ctx, "amqpjms: message given up and moved to the dead-letter queue", "error", err)
+	log.ErrorContext(ctx, "amqpjms: message given up and moved to the dead-letter queue", "error", d.err)
 	return settleAs(Accepted)
 }
 
@@ -148,13 +160,20 @@ func (s *consumption) ending() bool {
 	return isDone(s.canceled) || s.conn.client.consuming.Err() != nil || s.conn.lost()
 }
 
-// deadLetter copies a message to the dead-letter queue.
+// deadLetter copies a message to the dead-letter queue, or makes that copy its output in a transaction.
 func (s *consumption) deadLetter(ctx context.Context, d *work) error {
+	to := s.options.DeadLetter
+	encode := func(k *connection, dst []byte) ([]byte, error) {
+		return k.complete(s.workers.Consumer).appendDeadLetter(dst, d.view.Encoded(), to, summary(d.err), time.Now())
+	}
+	if s.transacted {
+		encoded, err := encode(s.conn, nil)
+		d.outputs = []output{{to: to, encoded: encoded}}
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second) // so that a full queue is logged
 	defer cancel()
-	return s.conn.client.send(ctx, s.options.DeadLetter, func(k *connection, dst []byte) ([]byte, error) {
-		return k.complete(s.workers.Consumer).appendDeadLetter(dst, d.view.Encoded(), s.options.DeadLetter, summary(d.err), time.Now())
-	})
+	return s.conn.client.send(ctx, to, encode)
 }
 
 func (s *consumption) stalled() {
@@ -163,5 +182,5 @@ func (s *consumption) stalled() {
 		return
 	}
 	s.workers.Logger.Warn("amqpjms: consumer stalled, as all held messages wait for a retry or their group: raise ConsumeOptions.Held, or set ConsumeOptions.Attempts",
-		"source", s.workers.Consumer.Destination.String(), "held", s.monitor.status().Held)
+		"source", s.workers.Consumer.Destination.brief(), "held", s.monitor.status().Held)
 }

@@ -121,21 +121,34 @@ func (c *Client) requestBySelector(ctx context.Context, p Producer, m *Message, 
 // temporary destination that has taken nothing for 30 s, and further replies to it fail without that
 // wait until it takes one again. Other errors are those of [Client.Send].
 func (c *Client) Reply(ctx context.Context, request View, m *Message) error {
+	p, reply, err := c.answer(request, m)
+	if err != nil {
+		c.sends.add(1, err)
+		return err
+	}
+	if err = c.sendReply(ctx, p, &reply); err == nil || !c.isGone(err, p.Destination) {
+		return err
+	}
+	c.logDroppedReply(ctx, err)
+	return nil
+}
+
+// answer returns m as the reply to a request, and its producer.
+func (c *Client) answer(request View, m *Message) (Producer, Message, error) {
 	a, err := request.Answer(c.options.Correlation)
 	if err != nil {
-		return Permanent(ErrNotSent.mark(err))
+		return Producer{}, Message{}, Permanent(ErrNotSent.mark(err))
 	}
 	if m == nil {
-		return notSent(a.Destination, errNilMessage())
+		return Producer{}, Message{}, notSent(a.Destination, errNilMessage())
 	}
 	reply := *m
 	reply.CorrelationID, reply.GroupID = cmp.Or(m.CorrelationID, a.CorrelationID), cmp.Or(m.GroupID, a.GroupID)
-	p := Producer{Destination: a.Destination, Mode: request.DeliveryMode(), Priority: Some(uint8(request.Priority()))}
-	if err = c.sendReply(ctx, p, &reply); err == nil || !c.isGone(err, a.Destination) {
-		return err
-	}
+	return Producer{Destination: a.Destination, Mode: request.DeliveryMode(), Priority: Some(uint8(request.Priority()))}, reply, nil
+}
+
+func (c *Client) logDroppedReply(ctx context.Context, err error) {
 	c.log.WarnContext(ctx, "amqpjms: reply dropped, the requester has left", "error", err)
-	return nil
 }
 
 // sendReply sends a reply, and keeps a requester that takes none from holding up all others. The time

@@ -99,21 +99,26 @@ func (k *connection) sendAll(ctx context.Context, p Producer, ms []*Message, res
 		return err == nil
 	})
 	if first != nil && arrived {
-		return started, partlySent{first}
+		return started, &overruled{"amqpjms: some messages may have arrived; " + first.Error(), ErrOutcomeUnknown, first}
 	}
 	return started, first
 }
 
-// partlySent is the error of messages of which some may have arrived. It matches ErrOutcomeUnknown,
-// and whatever the first failure matches, except ErrNotSent.
-type partlySent struct{ first error }
-
-func (e partlySent) Error() string {
-	return "amqpjms: some messages may have arrived; " + e.first.Error()
+// overruled is the error of several messages, whose fate differs from that of the one that caused it.
+// It matches whatever the cause matches, but of ErrNotSent and ErrOutcomeUnknown only its own.
+type overruled struct {
+	text  string
+	fate  reason
+	cause error
 }
-func (e partlySent) As(target any) bool { return errors.As(e.first, target) }
-func (e partlySent) Is(target error) bool {
-	return target == ErrOutcomeUnknown || target != ErrNotSent && errors.Is(e.first, target)
+
+func (e *overruled) Error() string      { return e.text }
+func (e *overruled) As(target any) bool { return errors.As(e.cause, target) }
+func (e *overruled) Is(target error) bool {
+	if target == ErrNotSent || target == ErrOutcomeUnknown {
+		return target == e.fate
+	}
+	return errors.Is(e.cause, target)
 }
 
 // transferAll is like transfer for n messages on an attached sender. It reports their results in order,

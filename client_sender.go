@@ -15,7 +15,8 @@ const errLinkEnded = reason("the link has ended")
 
 // A senderKey identifies a sender in the cache.
 type senderKey struct {
-	to Destination
+	to   Destination // zero for a coordinator
+	lane int         // of a transaction, or 0
 }
 
 // A sender is the cached link of a connection to a destination.
@@ -233,6 +234,9 @@ func (k *connection) serveSender(ctx context.Context, s *sender) {
 }
 
 func (k *connection) attachSender(ctx context.Context, session *amqp.Session, s *sender) error {
+	if s.to.IsZero() {
+		return k.attachCoordinator(ctx, session, s)
+	}
 	l, err := Producer{Peer: k.peer, Destination: s.to}.Link()
 	if err != nil {
 		return err
@@ -242,10 +246,14 @@ func (k *connection) attachSender(ctx context.Context, session *amqp.Session, s 
 	if err := cmp.Or(err, k.fits(&l)); err != nil {
 		return err
 	}
+	return k.openSender(ctx, session, s, l.Address, options)
+}
+
+func (k *connection) openSender(ctx context.Context, session *amqp.Session, s *sender, address string, options *amqp.SenderOptions) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, connectLimit) // or a silent link would stay in the cache
 	defer cancel()
 	return k.attach(ctx, func(ctx context.Context) error {
-		if s.amqp, err = session.NewSender(ctx, l.Address, options); err == nil {
+		if s.amqp, err = session.NewSender(ctx, address, options); err == nil {
 			s.link = k.transport.Link(s.amqp.LinkName())
 			s.maxMessage = s.link.MaxMessage()
 		}

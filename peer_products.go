@@ -138,3 +138,6 @@ func (p *Peer) ownSchedules() []schedule {
 	}
 	return nil
 }
+
+// lacksTransactions reports whether the peer is known to have no coordinator, so that none is asked for.
+func (p *Peer) lacksTransactions() bool { return p.isRabbitMQ() }

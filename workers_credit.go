@@ -11,6 +11,8 @@ import (
 )
 
 const (
+	minCredit = 32 // is worth a frame while the link still has more
+
 	// drainLimit is how long Run waits for the answer to a drain. ActiveMQ and Artemis drain but do not
 	// answer.
 	drainLimit = 100 * time.Millisecond
@@ -24,24 +26,24 @@ const (
 
 // A workFlow is the part of a run that decides when to ask for messages. The run's lock guards it.
 type workFlow struct {
-	window                   *window.Window
-	held, bytes              int       // received and not settled
-	credit                   int       // unused credit of the link
-	handling, failing, paced int       // of the held messages; failing ones have failed more than once
-	progressed               time.Time // when a message was last settled, or none was held
-	flowed                   time.Time // when credit was last issued or used
-	draining                 bool      // issue no more credit
-	widening                 *time.Timer
-	caring                   *time.Timer
+	window                               *window.Window
+	held, bytes                          int       // received and not settled
+	credit                               int       // unused credit of the link
+	handling, committing, failing, paced int       // of the held messages; failing ones have failed more than once
+	progressed                           time.Time // when a message was last settled, or none was held
+	flowed                               time.Time // when credit was last issued or used
+	draining                             bool      // issue no more credit
+	widening                             *time.Timer
+	caring                               *time.Timer
 }
 
 // load describes the held messages. r.mu is held.
 func (r *workRun) load() window.Load {
-	return window.Load{Held: r.held, Bytes: r.bytes, Active: r.handling + len(r.queue.filling.works), Paced: r.paced, Idle: r.queue.free > 0}
+	return window.Load{Held: r.held, Bytes: r.bytes, Finished: r.committing, Active: r.handling + r.committing + len(r.queue.filling.works), Paced: r.paced, Idle: r.queue.free > 0}
 }
 
-// issueCredit asks for as many messages as the window has room for. It waits until that at least
-// doubles the credit, so that few frames keep messages coming. r.mu is held.
+// issueCredit asks for as many messages as the window has room for. It waits until that doubles the
+// credit or is an eighth of the window, so that few frames keep messages coming. r.mu is held.
 func (r *workRun) issueCredit() error {
 	if r.draining || r.empty.awaitsAnswer() {
 		return nil
@@ -49,7 +51,7 @@ func (r *workRun) issueCredit() error {
 	load := r.load()
 	r.full = load.Idle && r.held >= r.window.Limit(load)
 	size := min(r.window.Size(load)-r.paced, r.tally.left()) + r.paced
-	if room := size - r.held - r.credit; room > 0 && room >= r.credit {
+	if room := size - r.held - r.credit; room > 0 && room >= min(r.credit, max(size/8, minCredit)) {
 		r.credit, r.flowed = r.credit+room, time.Now()
 		return r.link.IssueCredit(uint32(room))
 	}

@@ -1,6 +1,7 @@
 package amqpjms
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -66,8 +67,8 @@ func (r *workRun) call(part []*work) (_ decision, err error) {
 	switch w := part[0]; {
 	case w.decision.final():
 		return w.decision, nil
-	case w.err != nil:
-		return decision{}, w.err
+	case w.uncommitted != nil || w.err != nil:
+		return decision{}, cmp.Or(w.uncommitted, w.err)
 	}
 	defer recoverTo(&err)
 	o, err := r.handle(r.working, part)
@@ -82,7 +83,9 @@ func (r *workRun) handled(j *job, d decision, err error) *job {
 	}
 	first := j.part[0]
 	if err != nil {
-		switch d = r.policy.failed(r.working, j.part, err); d.step {
+		d = r.policy.failed(r.working, j.part, err)
+		first.uncommitted = nil
+		switch d.step {
 		case stepRetry:
 			first.retries++
 			return r.pause(j, r.backoff(first.retries))
@@ -95,6 +98,8 @@ func (r *workRun) handled(j *job, d decision, err error) *job {
 		w.decision = d
 	}
 	switch {
+	case r.commit != nil && d == settleAs(Accepted):
+		return r.awaitCommit(j)
 	case !r.returns(d.outcome):
 		return r.conclude(j)
 	case first.returns > 0 && !first.paced:
@@ -162,6 +167,33 @@ func (r *workRun) conclude(j *job) *job {
 	r.settled(j.part, err)
 	r.queue.remove(j, len(j.part))
 	return r.proceed()
+}
+
+// awaitCommit frees the handler of a job whose message is to be accepted in a transaction.
+func (r *workRun) awaitCommit(j *job) *job {
+	r.mu.Lock()
+	defer r.unlock()
+	r.measure(j.part, r.vacate(j))
+	r.committing++
+	r.commit(j)
+	return r.proceed()
+}
+
+// committed ends the wait for a commit. After an error the message fails as if in its handler, or is
+// released if the run ends. r.mu is held.
+func (r *workRun) committed(j *job, err error) {
+	r.committing--
+	if err != nil {
+		w := j.part[0]
+		if errors.Is(err, ErrOutcomeUnknown) && time.Since(j.since) < takeBackWait { // it may never come back
+			r.empty.settled(w)
+		}
+		w.decision, w.outputs, w.uncommitted = tryAgain(), nil, err
+		r.queue.resume(j)
+		return
+	}
+	r.settled(j.part, nil)
+	r.queue.remove(j, 1)
 }
 
 // settle tells the broker the outcomes of messages, in order. It releases those that have none.

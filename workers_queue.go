@@ -29,6 +29,9 @@ type work struct {
 	endsHalf bool // of a batch that was split
 	pauses   int  // for a retry; the lock guards it
 	paced    bool // it is decided, and was held back because it keeps returning
+
+	outputs     []output // to commit with its acceptance
+	uncommitted error    // why that failed, until the policy has seen it
 }
 
 // A job is one message or a batch. It owns their groups until they are settled.

@@ -76,6 +76,10 @@ type workRun struct {
 	tally     *workTally
 	empty     *emptyWatch // nil unless the run ends when the broker has no more
 
+	// These are nil without transactions; see commitQueue.
+	commit func(*job)  // accepts the message later, and then calls committed
+	recall func(*work) // adds what earlier runs know of a new message
+
 	stopping       <-chan struct{} // the caller's context
 	working        context.Context // of handlers; it ends with the link, or after Grace
 	cancelHandlers func()
@@ -226,6 +230,9 @@ func (r *workRun) take(m *amqp.Message) {
 		w.key, w.err = r.key(w.view)
 	}
 	w.size, w.count = len(w.view.Encoded()), r.Consumer.Peer.deliveries(w.view)
+	if r.recall != nil {
+		r.recall(w)
+	}
 	r.mu.Lock()
 	defer r.unlock()
 	r.arrived(w)

@@ -12,7 +12,7 @@ func (r *workRun) stop(ctx context.Context, why error) {
 	grace, cancel := r.withGrace(ctx)
 	defer cancel()
 	// Whether there is anything to release, and so a need to catch up, depends on the running handlers.
-	r.awaitState(grace, func() bool { return !r.window.Behind() || len(r.running) == 0 })
+	r.awaitState(grace, func() bool { return !r.window.Behind() || r.handling+r.committing == 0 })
 	r.catchUp(grace)
 	r.withdrawCredit(ctx)
 	if r.policy.flushes() {

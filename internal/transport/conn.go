@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -28,6 +29,9 @@ type Conn struct {
 	WornAfter uint32
 
 	in reader
+
+	coordinators sync.Map    // has a key for each name of Coordinate
+	transacts    atomic.Bool // the peer may send states of transactions
 
 	over     chan struct{} // closed when the peer has closed, or the connection has failed
 	markOver func()

@@ -18,6 +18,8 @@
 //     echo, and go-amqp's flows get the right count. That restores the credit.
 //   - [Link.Drain] sends a flow of its own, as go-amqp drains only with a credit of 0. go-amqp does
 //     not see the drain flag of the answer.
+//   - go-amqp has no transactions. On request a sender's target becomes a coordinator, and transfers and
+//     acceptances get a transactional state. The peer's answers become a plain target and plain outcomes.
 //
 // From the peer:
 //   - An extended frame header is removed, as go-amqp cannot skip it.

@@ -127,6 +127,9 @@ func (f *frame) parse(b []byte) {
 
 // findFields finds the fields that parse has left out.
 func (f *frame) findFields() {
+	if f.count > 0 {
+		return
+	}
 	r := wire.NewReader(f.performative)
 	r.Descriptor()
 	f.readFields(&r)
@@ -215,15 +218,35 @@ func (f *frame) appendHead(b, prefix []byte) []byte {
 	start := len(b)
 	b = binary.BigEndian.AppendUint16(append(b, 0, 0, 0, 0, headSize/4, f.kind), f.channel)
 	if b = append(b, f.performative...); f.performative == nil {
-		b = wire.AppendDescriptor(b, f.code)
-		list := len(b)
-		b = wire.Begin(b)
-		for _, field := range f.fields[:f.count] {
-			b = append(b, field...)
-		}
-		b = wire.End(b, list, wire.List, f.count)
+		b = appendComposite(b, f.code, f.fields[:f.count]...)
 	}
 	b = append(b, prefix...)
 	binary.BigEndian.PutUint32(b[start:], uint32(len(b)-start+len(f.payload)))
 	return b
+}
+
+// composite returns the descriptor and the first two fields of a field that is a described list.
+func (f *frame) composite(i int) (code uint64, fields [2][]byte) {
+	if !f.has(i) {
+		return 0, fields
+	}
+	r := wire.NewReader(f.fields[i])
+	code, _ = r.Descriptor()
+	_, n := r.List()
+	for i := range min(n, len(fields)) {
+		fields[i] = r.Value()
+	}
+	f.check(&r)
+	return code, fields
+}
+
+// appendComposite appends a described list of encoded fields.
+func appendComposite(b []byte, code uint64, fields ...[]byte) []byte {
+	b = wire.AppendDescriptor(b, code)
+	start := len(b)
+	b = wire.Begin(b)
+	for _, field := range fields {
+		b = append(b, field...)
+	}
+	return wire.End(b, start, wire.List, len(fields))
 }

@@ -16,9 +16,10 @@ func (c *Conn) outgoing(f *frame) bool {
 			f.cutEnvelope()
 		}
 		l := c.links[f.link(transferHandle)]
-		return l == nil || l.admit(f, first)
+		return l == nil || l.admit(f, l.enlistTransfer(f, first))
 	case performDisposition:
 		c.restoreLastID(f)
+		c.enlistAcceptance(f)
 	case performFlow:
 		c.outgoingFlow(f)
 	case performOpen:
@@ -30,6 +31,7 @@ func (c *Conn) outgoing(f *frame) bool {
 	case performAttach:
 		if !f.flag(attachRole) {
 			f.set(attachSource, senderSource())
+			c.toCoordinator(f)
 		}
 		c.attach(f)
 	case performDetach:

@@ -96,6 +96,7 @@ func (c *Conn) incoming(f *frame, prefix []byte) []byte {
 		c.hideLastID(f)
 		return c.envelop(f, prefix)
 	case performDisposition:
+		c.plainOutcome(f)
 		c.in.splitAtLastID(f)
 	case performBegin, performAttach, performFlow, performDetach, performEnd:
 		c.follow(f)
@@ -116,6 +117,7 @@ func (c *Conn) follow(f *frame) {
 		c.begun(f)
 	case performAttach:
 		c.attached(f)
+		c.fromCoordinator(f)
 	case performFlow:
 		c.incomingFlow(f)
 	case performDetach:

@@ -13,6 +13,7 @@ type session struct {
 	window allowance // of transfer frames
 	held   []heldFrame
 
+	transacting
 	standsIn bool // standInID means lastID
 }
 

@@ -80,6 +80,7 @@ type Arrival struct {
 type Load struct {
 	Held, Bytes int
 	Active      int  // of the held messages, those that do not wait
+	Finished    int  // of the active ones, those that only await their commit
 	Paced       int  // those that are given up but keep coming back, which must not take the place of others
 	Idle        bool // a handler is free, so the others wait for a retry or their group
 }
@@ -111,7 +112,7 @@ func (w *Window) Size(l Load) int {
 	if l.Waiting() > 0 {
 		past = min(1+w.past, l.Waiting()+w.fruitless)
 	}
-	size := w.base + w.reserve + past
+	size := w.base + max(w.reserve, min(l.Finished, w.base)) + past
 	switch {
 	case w.Careful() && l.Active > 0:
 		size = 1

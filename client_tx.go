@@ -1,0 +1,218 @@
+package amqpjms
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/Azure/go-amqp"
+)
+
+// What one Tx can collect.
+const (
+	maxTxBytes        = 64 << 20
+	maxTxDestinations = 64
+)
+
+// A Tx collects the messages of a transaction, up to 64 MiB for up to 64 destinations. None leaves the
+// process until the function that got the Tx has returned nil. After that function, its methods fail.
+// They are safe for concurrent use. Their errors match [ErrNotSent], and leave the Tx as it was.
+type Tx struct {
+	ctx  context.Context
+	conn *connection
+
+	mu           sync.Mutex // guards the fields below
+	open         bool
+	outputs      []output
+	bytes        int
+	destinations []Destination
+}
+
+// An output is an encoded message of a transaction.
+type output struct {
+	to      Destination
+	encoded []byte
+	reply   bool // it is dropped if the requester has left
+}
+
+// Transact calls f, and if that returns nil, sends its messages in one transaction: all arrive or none.
+// Messages to one destination keep their order. f is called at most once, and its error is returned as
+// it is. docs/transactions.md says what is promised.
+//
+// Any other error matches [ErrNotSent], or [ErrOutcomeUnknown] if the commit got no answer. A destination
+// that takes nothing for 5 s fails the transaction. For a broker without transactions, such as RabbitMQ,
+// the error also matches [ErrUnsupported], and f is not called.
+func (c *Client) Transact(ctx context.Context, f func(*Tx) error) error {
+	if f == nil {
+		return ErrNotSent.mark(errNilHandler())
+	}
+	k, err := c.transactingConnection(ctx)
+	if err != nil {
+		return notCommitted(err)
+	}
+	outputs, err := k.collect(ctx, f)
+	if err != nil || len(outputs) == 0 {
+		return err
+	}
+	u := &txUnit{outputs: outputs}
+	if k.lost() {
+		k, err = c.takeOver(ctx, k.peer, outputs)
+	}
+	if err == nil {
+		err = (&committer{conn: k}).commit(ctx, []*txUnit{u})
+	}
+	if err = cmp.Or(err, u.err); err != nil && !errors.Is(err, ErrOutcomeUnknown) {
+		return notCommitted(err)
+	}
+	return err
+}
+
+func notCommitted(err error) error {
+	return ErrNotSent.mark(fmt.Errorf("amqpjms: transaction not committed: %w", err))
+}
+
+// transactingConnection waits for a connection, which must support transactions.
+func (c *Client) transactingConnection(ctx context.Context) (*connection, error) {
+	for {
+		k, err := c.connection(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if err := k.checkTransactions(ctx); err == nil || !k.lost() {
+			return k, err
+		}
+	}
+}
+
+// takeOver returns a new connection for messages that were encoded for a peer.
+func (c *Client) takeOver(ctx context.Context, peer Peer, outputs []output) (*connection, error) {
+	k, err := c.transactingConnection(ctx)
+	if err == nil && k.peer != peer {
+		err = errors.New("the Client has reconnected to another kind of broker")
+	}
+	for i := 0; i < len(outputs) && err == nil; i++ {
+		err = k.checkDelay(ctx, outputs[i].encoded)
+	}
+	return k, err
+}
+
+// ConsumeTx is like [Client.Consume], but accepts each message in one transaction with those that its
+// handler sends through the Tx, or with its dead letter. These appear exactly once on the broker, although
+// the handler may run again. A send that the broker refuses or blocks counts as a failure of its handler.
+//
+// The work of all handlers that have finished is committed together, while the groups of their messages
+// wait. Browsers and pre-settled messages are errors. So is a broker without transactions, such as
+// RabbitMQ: the error matches [ErrUnsupported]. docs/transactions.md says what is promised.
+func (c *Client) ConsumeTx(ctx context.Context, from Consumer, o *ConsumeOptions, handle func(context.Context, *Tx, View) error) error {
+	switch {
+	case handle == nil:
+		return errNilHandler()
+	case from.Browse || from.PreSettled:
+		return invalid("consumer", from.Destination.brief(), "accepts no messages, so it cannot be in a transaction (Consumer.Browse, Consumer.PreSettled)")
+	}
+	options := *cmp.Or(o, &ConsumeOptions{})
+	if adjust := options.Link; adjust != nil {
+		options.Link = func(o *amqp.ReceiverOptions) {
+			adjust(o)
+			o.SettlementMode = nil // in mode second, an acceptance would wait for the commit that follows it
+		}
+	}
+	return c.consume(ctx, from, &options, handler{refusals: newRefusals(), call: func(ctx context.Context, k *connection, part []*work) (err error) {
+		part[0].outputs, err = k.collect(ctx, func(tx *Tx) error { return handle(ctx, tx, part[0].view) })
+		return err
+	}})
+}
+
+// collect returns the messages that f sends.
+func (k *connection) collect(ctx context.Context, f func(*Tx) error) ([]output, error) {
+	tx := &Tx{ctx: ctx, conn: k, open: true}
+	defer tx.close() // if f fails or panics
+	if err := f(tx); err != nil {
+		return nil, err
+	}
+	return tx.close(), nil
+}
+
+func (tx *Tx) close() (outputs []output) {
+	tx.mu.Lock()
+	defer tx.mu.Unlock()
+	outputs, tx.outputs, tx.open = tx.outputs, nil, false
+	return outputs
+}
+
+// Send adds m to the transaction, with the checks of [Client.Send]. m can be reused at once. The
+// timestamp, delivery time and expiration count from this call, not from the commit (AMQ-8320).
+func (tx *Tx) Send(p Producer, m *Message) (Stamp, error) { return tx.send(p, m, false) }
+
+// Reply adds a reply as [Client.Reply] makes it. If the requester has left, the rest is committed
+// without the reply.
+func (tx *Tx) Reply(request View, m *Message) error {
+	if tx == nil || tx.conn == nil {
+		return errTxClosed()
+	}
+	p, reply, err := tx.conn.client.answer(request, m)
+	if err == nil {
+		_, err = tx.send(p, &reply, true)
+	}
+	return err
+}
+
+// Forward adds a received message as [Client.Forward] sends it.
+func (tx *Tx) Forward(to Destination, v View) error {
+	return tx.add(output{to: to}, func(k *connection, dst []byte) ([]byte, error) { return k.encodeForward(dst, to, v) })
+}
+
+func (tx *Tx) send(p Producer, m *Message, reply bool) (s Stamp, err error) {
+	err = tx.add(output{to: p.Destination, reply: reply}, func(k *connection, dst []byte) ([]byte, error) {
+		return messageEncoder(tx.ctx, p, m, time.Now(), &s)(k, dst)
+	})
+	if err != nil {
+		return Stamp{}, err
+	}
+	return s, nil
+}
+
+func errTxClosed() error {
+	return ErrNotSent.because("amqpjms: a Tx can be used only until the function that got it from Transact or ConsumeTx has returned")
+}
+
+func (tx *Tx) add(o output, encode encoder) (err error) {
+	if tx == nil {
+		return errTxClosed()
+	}
+	tx.mu.Lock()
+	defer tx.mu.Unlock()
+	if !tx.open {
+		return errTxClosed()
+	}
+	if err := checkTarget(o.to); err != nil {
+		return err
+	}
+	if o.encoded, err = encode(tx.conn, nil); err == nil {
+		err = tx.conn.checkDelay(tx.ctx, o.encoded)
+	}
+	destinations := withDestination(tx.destinations, o.to)
+	switch {
+	case err != nil:
+	case len(o.encoded) > maxTxBytes-tx.bytes:
+		err = invalid("transaction of", fmt.Sprintf("%d bytes", tx.bytes+len(o.encoded)), "want at most 64 MiB")
+	case len(destinations) > maxTxDestinations:
+		err = invalid("transaction with", fmt.Sprintf("%d destinations", len(destinations)), "want at most 64")
+	default:
+		tx.outputs, tx.bytes, tx.destinations = append(tx.outputs, o), tx.bytes+len(o.encoded), destinations
+		return nil
+	}
+	return notSent(o.to, err)
+}
+
+// withDestination adds a destination to a short list, unless that has it.
+func withDestination(list []Destination, d Destination) []Destination {
+	if slices.Contains(list, d) {
+		return list
+	}
+	return append(list, d)
+}

@@ -1,0 +1,350 @@
+package amqpjms
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/pace"
+	"github.com/amqpjms/amqpjms/internal/transport"
+)
+
+// How long a destination may take nothing before it counts as blocked. Large messages get more time.
+const (
+	blockedAfter      = 5 * time.Second
+	stillBlockedAfter = time.Second // if it was blocked the last time too
+	timePerMiB        = time.Second
+)
+
+const (
+	errBlocked       = reason("the destination takes no messages for now")
+	errCommitRefused = reason("the broker refused the commit")
+)
+
+// A txUnit is work that is committed whole or not at all: that of Transact, or of one handled message.
+type txUnit struct {
+	outputs []output
+	input   *work // nil for Transact
+	err     error // why one of its outputs was not taken
+}
+
+// A committer runs transactions on a connection, one at a time. Each has these steps:
+//
+//  1. Claim a lane, and attach its coordinator and a sender for each destination.
+//  2. Declare, and send the outputs.
+//  3. If one is refused or blocked, roll back, and start again without its unit. No input is accepted
+//     yet, so the broker redelivers none.
+//  4. Accept the inputs, and commit.
+type committer struct {
+	conn    *connection
+	accept  func(context.Context, transport.TxnID, []*txUnit) error // nil for Transact
+	blocked map[Destination]time.Time                               // since when
+}
+
+// A txRoute has the outputs of a transaction for one destination, in order.
+type txRoute struct {
+	sender  *sender
+	outputs []output
+	units   []*txUnit // of each output
+	errs    []error   // likewise
+	broken  bool      // its link cannot be used again
+}
+
+// commit commits the units together, except for those whose err it sets. After an error of its own none
+// is committed, unless that matches ErrOutcomeUnknown.
+func (c *committer) commit(ctx context.Context, units []*txUnit) (err error) {
+	defer func() {
+		for _, u := range units {
+			c.conn.client.sends.add(len(u.outputs), cmp.Or(u.err, err))
+		}
+	}()
+	for rest, renewed := slices.Clone(units), false; len(rest) > 0; {
+		var failed []*txRoute
+		failed, err = c.try(ctx, rest)
+		stale := errors.Is(err, errLinkEnded) || slices.ContainsFunc(failed, func(r *txRoute) bool { return errors.Is(r.errs[0], errLinkEnded) })
+		switch {
+		case stale && !renewed: // a link of the cache had ended
+			renewed = true
+			continue
+		case err != nil || len(failed) == 0:
+			return err
+		}
+		for _, r := range failed {
+			c.blame(ctx, r)
+		}
+		rest = slices.DeleteFunc(rest, func(u *txUnit) bool { return u.err != nil })
+	}
+	return nil
+}
+
+// try runs one transaction. If it returns routes, they have failed, and nothing is committed.
+func (c *committer) try(ctx context.Context, units []*txUnit) (failed []*txRoute, err error) {
+	k, routes := c.conn, routesOf(units)
+	l, err := k.claimLane(ctx, len(routes))
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range routes {
+		r.sender = l.hold(r.outputs[0].to)
+	}
+	if failed = c.each(ctx, routes, c.attach); len(failed) == 0 {
+		if err = l.declare(ctx); err == nil {
+			failed = c.each(ctx, routes, c.send)
+		}
+	}
+	if err == nil && len(failed) == 0 {
+		if c.accept != nil {
+			err = c.accept(ctx, l.id, units)
+		}
+		if err == nil {
+			err = l.commit(ctx)
+		}
+		if err == nil {
+			l.release(nil)
+			maps.DeleteFunc(c.blocked, func(to Destination, _ time.Time) bool { return l.holds(to) })
+			return nil, nil
+		}
+	}
+	released := make(chan struct{})
+	k.spawn(&k.flushing, func() {
+		defer close(released)
+		l.release(routes)
+	})
+	select {
+	case <-released:
+	case <-ctx.Done():
+	}
+	if err = cmp.Or(err, ctx.Err()); err == nil && k.lost() { // which is not the fault of a unit
+		err = cmp.Or(k.amqp.Err(), error(&amqp.ConnError{}))
+	}
+	return failed, err
+}
+
+func routesOf(units []*txUnit) (routes []*txRoute) {
+	for _, u := range units {
+		for _, o := range u.outputs {
+			i := slices.IndexFunc(routes, func(r *txRoute) bool { return r.outputs[0].to == o.to })
+			if i < 0 {
+				i, routes = len(routes), append(routes, new(txRoute))
+			}
+			r := routes[i]
+			r.outputs, r.units, r.errs = append(r.outputs, o), append(r.units, u), append(r.errs, nil)
+		}
+	}
+	return routes
+}
+
+// each takes a step on all routes at once, and returns those on which it failed.
+func (c *committer) each(ctx context.Context, routes []*txRoute, step func(context.Context, *txRoute)) []*txRoute {
+	var wg sync.WaitGroup
+	for _, r := range routes {
+		wg.Go(func() { step(ctx, r) })
+	}
+	wg.Wait()
+	return slices.DeleteFunc(slices.Clone(routes), func(r *txRoute) bool { return cmp.Or(r.errs...) == nil })
+}
+
+func (c *committer) attach(ctx context.Context, r *txRoute) {
+	r.failFrom(0, r.sender.await(ctx))
+}
+
+// send transfers the outputs of a route, for as long as they make progress.
+func (c *committer) send(ctx context.Context, r *txRoute) {
+	patience := blockedAfter
+	if _, was := c.blocked[r.sender.to]; was {
+		patience = stillBlockedAfter
+	}
+	largest := slices.MaxFunc(r.outputs, func(a, b output) int { return len(a.encoded) - len(b.encoded) })
+	patience += 4*c.conn.roundTrip + time.Duration(len(largest.encoded)>>20)*timePerMiB
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	timer := time.AfterFunc(patience, cancel)
+	defer timer.Stop()
+	c.conn.transferAll(ctx, r.sender, len(r.outputs), func(i int) ([]byte, error) { return r.outputs[i].encoded, nil }, func(i int, err error) bool {
+		switch {
+		case r.broken: // only the first is to blame for the end of a link
+		case err != nil && ctx.Err() != nil:
+			r.broken = true
+			r.failFrom(i, errBlocked)
+		default:
+			r.errs[i], r.broken = rolledBack(err), endsLink(err)
+			timer.Reset(patience)
+		}
+		return err == nil
+	})
+	if r.broken {
+		r.sender.link.Seal()
+	}
+}
+
+func (r *txRoute) failFrom(first int, err error) {
+	for i := first; i < len(r.errs); i++ {
+		r.errs[i] = err
+	}
+}
+
+// rolledBack returns the error of a transfer whose transaction is not committed, so that its own
+// outcome does not matter.
+func rolledBack(err error) error {
+	if !errors.Is(err, ErrOutcomeUnknown) {
+		return err
+	}
+	return &overruled{strings.TrimPrefix(err.Error(), ErrOutcomeUnknown.Error()+": "), ErrNotSent, err}
+}
+
+// blame fails the units whose outputs have failed on a route, but drops replies that nobody waits for.
+func (c *committer) blame(ctx context.Context, r *txRoute) {
+	client, to := c.conn.client, r.sender.to
+	for i, err := range r.errs {
+		if _, was := c.blocked[to]; err == errBlocked && !was {
+			if c.blocked == nil || len(c.blocked) >= maxSenders {
+				c.blocked = map[Destination]time.Time{}
+			}
+			c.blocked[to] = time.Now().Add(-blockedAfter)
+		}
+		switch u, reply := r.units[i], r.outputs[i].reply; {
+		case err == nil || u.err != nil:
+		case reply && client.isGone(err, to):
+			client.logDroppedReply(ctx, notSent(to, err))
+			client.sends.add(1, err)
+			u.outputs = slices.DeleteFunc(u.outputs, func(o output) bool { return o.reply && o.to == to })
+		case reply && err == errBlocked && to.Kind.IsTemporary() && time.Since(c.blocked[to]) >= pace.Patience:
+			u.err = Permanent(stuckError(to, notSent(to, err)))
+		default:
+			u.err = notSent(to, err)
+		}
+	}
+}
+
+// A lane is the set of links of one transaction: a coordinator, and senders that no other call uses
+// meanwhile. They stay in the connection's cache for the next transaction that gets the lane's number.
+type lane struct {
+	conn        *connection
+	number      int
+	coordinator *sender
+	senders     []*sender
+	id          transport.TxnID // from the declare to the discharge
+}
+
+// txRoom returns to how many destinations the connection has sessions for one transaction.
+func (k *connection) txRoom() int {
+	return min(cap(k.sessions)-len(k.receiving), maxSenders) - 1 // for the coordinator
+}
+
+// claimLane waits until there are sessions for all links of a transaction. If it took them one by one,
+// several transactions could each wait for those of the others.
+func (k *connection) claimLane(ctx context.Context, destinations int) (*lane, error) {
+	if destinations > k.txRoom() {
+		return nil, ErrUnsupported.because(fmt.Sprintf("the connection has too few sessions for a transaction with %d destinations", destinations))
+	}
+	number, err := k.lanes.Claim(ctx, destinations+1, k.txRoom())
+	if err != nil {
+		return nil, err
+	}
+	return &lane{conn: k, number: number, coordinator: k.holdSender(senderKey{lane: number})}, nil
+}
+
+func (l *lane) hold(to Destination) *sender {
+	s := l.conn.holdSender(senderKey{to, l.number})
+	l.senders = append(l.senders, s)
+	return s
+}
+
+func (l *lane) holds(to Destination) bool {
+	return slices.ContainsFunc(l.senders, func(s *sender) bool { return s.to == to })
+}
+
+// control sends a message to the coordinator. After a failure the next transaction gets a new link, and
+// the end of this one rolls back whatever is still open [amqp 4.2].
+func (l *lane) control(ctx context.Context, name string, message []byte) error {
+	defer l.conn.expectAnswer(name)()
+	err := l.conn.transferOn(ctx, l.coordinator, message)
+	if err != nil {
+		l.conn.dropSender(l.coordinator)
+	}
+	return err
+}
+
+func (l *lane) declare(ctx context.Context) error {
+	if err := l.control(ctx, "declare", transport.Declare()); err != nil {
+		return fmt.Errorf("declare: %w", rolledBack(err))
+	}
+	if l.id = l.coordinator.link.Declared(); l.id == nil {
+		return errors.New("declare: the peer's answer has no transaction id")
+	}
+	for _, s := range l.senders {
+		s.link.Enlist(l.id)
+	}
+	return nil
+}
+
+func (l *lane) commit(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	err := l.control(ctx, "commit", transport.Discharge(l.id, false))
+	l.id = nil
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, errLinkEnded): // not wrapped, since accepted inputs rule out another try
+		return fmt.Errorf("commit: %v", err)
+	case errors.Is(err, ErrNotAccepted) || ctx.Err() == nil && !l.conn.lost():
+		return fmt.Errorf("%w: %w", errCommitRefused, err)
+	}
+	return fmt.Errorf("commit: %w", err)
+}
+
+// release rolls back a transaction that is still open, and frees the lane without its broken routes.
+func (l *lane) release(routes []*txRoute) {
+	k := l.conn
+	if l.id != nil {
+		_ = l.control(k.ctx, "rollback", transport.Discharge(l.id, true)) // a failure rolls back too
+	}
+	for _, r := range routes {
+		if r.broken {
+			k.dropSender(r.sender)
+		}
+	}
+	for _, s := range append(l.senders, l.coordinator) {
+		k.releaseSender(s)
+	}
+	k.lanes.Free(l.number)
+}
+
+// checkTransactions returns an error unless the peer has a coordinator.
+func (k *connection) checkTransactions(ctx context.Context) error {
+	if k.peer.lacksTransactions() || k.broker.lacksTransactions() {
+		return ErrUnsupported.because("amqpjms: RabbitMQ has no transactions over AMQP 1.0")
+	}
+	_, err := k.coordinates.get(ctx, k, func() (bool, error) {
+		l, err := k.claimLane(k.ctx, 0)
+		if err != nil {
+			return false, err
+		}
+		defer l.release(nil)
+		if err = l.coordinator.await(k.ctx); err != nil && !k.lost() && isRefusal(err, false) {
+			err = ErrUnsupported.mark(fmt.Errorf("amqpjms: the peer offers no transactions: %w", err))
+		}
+		return true, err
+	})
+	return err
+}
+
+// attachCoordinator is attachSender for the coordinator of a lane.
+func (k *connection) attachCoordinator(ctx context.Context, session *amqp.Session, s *sender) error {
+	name, done := k.transport.Coordinate()
+	defer done()
+	err := k.openSender(ctx, session, s, "", &amqp.SenderOptions{Name: name})
+	if err == nil && !s.link.Coordinates() {
+		return errors.New("its answer to the attach names no coordinator")
+	}
+	return err
+}
