@@ -39,20 +39,25 @@ type lap struct {
 // BenchmarkClient compares the Client with plain go-amqp and Qpid JMS on Artemis. The sides take turns,
 // and it prints the medians of the rounds after the warm-up. Run it with -benchtime 1x.
 func BenchmarkClient(b *testing.B) {
+	if target := os.Getenv(proxyTarget); target != "" {
+		serveAsProxy(b, target)
+		return
+	}
 	// Tests run small JVMs without the optimizing compiler. This variable overrides their flags.
 	b.Setenv("_JAVA_OPTIONS", "-Xms2g -Xmx2g -XX:TieredStopAtLevel=4")
-	url := "amqp://" + artemis().own(b).hostPort
+	hostPort := artemis().own(b).hostPort
+	url, farURL := "amqp://"+hostPort, "amqp://"+startProxyProcess(b, hostPort)
 	client, err := amqpjms.Dial(b.Context(), url, nil)
 	require.NoError(b, err)
 	defer client.Close(context.Background())
 	conn, err := amqp.Dial(b.Context(), url, &amqp.ConnOptions{SASLType: amqp.SASLTypeAnonymous()})
 	require.NoError(b, err)
 	defer conn.Close()
-	ours, plain, jms := clientSide{client}, plainSide{conn}, startJMSSide(b, url)
+	ours, plain, jms := clientSide{client}, plainSide{conn}, startJMSSide(b)
 	laps := []lap{
 		{"send, Client", ours.send}, {"consume, Client", ours.consume},
 		{"send, go-amqp", plain.send}, {"consume, go-amqp", plain.consume},
-		{"send, Qpid JMS", jms("send")}, {"consume, Qpid JMS", jms("consume")},
+		{"send, Qpid JMS", jms(url, "send")}, {"consume, Qpid JMS", jms(url, "consume")},
 	}
 	b.Run("256B", func(b *testing.B) { runLaps(b, traffic{amqpjms.Queue.Named("small"), 32_000, 256, 64}, laps) })
 	b.Run("1MiB", func(b *testing.B) { runLaps(b, traffic{amqpjms.Queue.Named("large"), 256, 1 << 20, 8}, laps) })
@@ -66,14 +71,17 @@ func BenchmarkClient(b *testing.B) {
 		})
 		runLaps(b, w, []lap{{"request, Client", ours.request}, {"request, go-amqp", plain.request}})
 	})
+	benchmarkMany(b, url, farURL, ours, jms)
 }
 
+const warmUpRounds = 4
+
 func runLaps(b *testing.B, w traffic, laps []lap) {
-	const warmUp, rounds = 4, 9
+	const rounds = 9
 	rates, cpus := make([][]float64, len(laps)), make([][]float64, len(laps))
-	for round := range warmUp + rounds {
+	for round := range warmUpRounds + rounds {
 		for i, lap := range laps {
-			if c := lap.run(b, w); round >= warmUp {
+			if c := lap.run(b, w); round >= warmUpRounds {
 				rates[i] = append(rates[i], float64(w.count)/c.elapsed.Seconds())
 				cpus[i] = append(cpus[i], float64(c.cpu.Microseconds())/float64(w.count))
 			}
@@ -227,9 +235,11 @@ func (p plainSide) consume(b *testing.B, w traffic) cost {
 	return stop()
 }
 
-// startJMSSide starts interop.Speed, and returns a function that makes its laps.
-func startJMSSide(b *testing.B, url string) func(op string) func(*testing.B, traffic) cost {
-	cmd := java("Speed", url)
+// A jmsSide returns a lap of Qpid JMS. All laps run in one JVM.
+type jmsSide func(url, op string) func(*testing.B, traffic) cost
+
+func startJMSSide(b *testing.B) jmsSide {
+	cmd := java("Speed")
 	cmd.Stderr = os.Stderr
 	commands, err := cmd.StdinPipe()
 	require.NoError(b, err)
@@ -238,9 +248,9 @@ func startJMSSide(b *testing.B, url string) func(op string) func(*testing.B, tra
 	require.NoError(b, cmd.Start())
 	b.Cleanup(func() { assert.NoError(b, errors.Join(commands.Close(), cmd.Wait())) })
 	answers := bufio.NewReader(output)
-	return func(op string) func(*testing.B, traffic) cost {
+	return func(url, op string) func(*testing.B, traffic) cost {
 		return func(b *testing.B, w traffic) (c cost) {
-			fmt.Fprintln(commands, op, w.queue.Name, w.count, w.size, w.inFlight)
+			fmt.Fprintln(commands, url, op, w.queue.Name, w.count, w.size, w.inFlight)
 			_, err := fmt.Fscanln(answers, &c.elapsed, &c.cpu)
 			require.NoError(b, err)
 			return c

@@ -8,35 +8,57 @@ import jakarta.jms.MessageConsumer;
 import jakarta.jms.MessageProducer;
 import jakarta.jms.Queue;
 import jakarta.jms.Session;
+import java.util.HashMap;
+import java.util.Map;
 import java.util.Scanner;
 import java.util.concurrent.Semaphore;
 import org.apache.qpid.jms.JmsConnectionFactory;
 
 /**
- * Qpid JMS's side of BenchmarkClient: {@code Speed URL}. It reads lines of "send|consume QUEUE COUNT SIZE IN-FLIGHT", and answers
- * each with the elapsed time and its own CPU time, in nanoseconds.
+ * Qpid JMS's side of BenchmarkClient. It reads lines of "URL send|consume|batches QUEUE COUNT SIZE IN-FLIGHT", and answers each
+ * with the elapsed time and its own CPU time, in nanoseconds. For batches, IN-FLIGHT is how many messages it acknowledges at once.
  */
 public final class Speed {
     private Speed() {}
 
     public static void main(String[] args) throws Exception {
-        try (Connection connection = new JmsConnectionFactory(args[0]).createConnection()) {
-            connection.start();
+        Map<String, Connection> connections = new HashMap<>();
+        try {
             for (Scanner in = new Scanner(System.in); in.hasNext(); ) {
-                try (Session session = connection.createSession()) {
-                    boolean sends = in.next().equals("send");
-                    Queue queue = session.createQueue(in.next());
-                    int count = in.nextInt(), size = in.nextInt(), inFlight = in.nextInt();
-                    long cpu = cpu(), start = System.nanoTime();
-                    if (sends) {
-                        send(session, queue, count, new byte[size], inFlight);
-                    } else {
-                        consume(session.createConsumer(queue), count, size);
-                    }
-                    System.out.println((System.nanoTime() - start) + " " + (cpu() - cpu));
+                String url = in.next();
+                if (!connections.containsKey(url)) {
+                    connections.put(url, new JmsConnectionFactory(url).createConnection());
+                    connections.get(url).start();
                 }
+                lap(connections.get(url), in.next(), in.next(), in.nextInt(), in.nextInt(), in.nextInt());
+            }
+        } finally {
+            for (Connection connection : connections.values()) {
+                connection.close();
             }
         }
+    }
+
+    private static void lap(Connection connection, String op, String name, int count, int size, int inFlight) throws Exception {
+        String cost;
+        try (Session session = connection.createSession(op.equals("batches") ? Session.CLIENT_ACKNOWLEDGE : Session.AUTO_ACKNOWLEDGE)) {
+            Queue queue = session.createQueue(name);
+            long cpu = cpu(), start = System.nanoTime();
+            switch (op) {
+                case "send" -> send(session, queue, count, new byte[size], inFlight);
+                case "consume" -> consume(session.createConsumer(queue), count, size);
+                case "batches" -> {
+                    try (MessageConsumer consumer = session.createConsumer(queue)) {
+                        for (int left = count; left > 0; left -= inFlight) {
+                            consume(consumer, Math.min(left, inFlight), size).acknowledge();
+                        }
+                    }
+                }
+                default -> throw new IllegalArgumentException(op);
+            }
+            cost = (System.nanoTime() - start) + " " + (cpu() - cpu);
+        }
+        System.out.println(cost); // only now, or the consumer could take messages of the next lap
     }
 
     private static long cpu() {
@@ -70,13 +92,16 @@ public final class Speed {
         room.acquire(inFlight);
     }
 
-    private static void consume(MessageConsumer consumer, int count, int size) throws Exception {
+    /** Reads messages, and returns the last. */
+    private static Message consume(MessageConsumer consumer, int count, int size) throws Exception {
+        Message m = null;
         for (int i = 0; i < count; i++) {
-            Message m = consumer.receive(60_000);
+            m = consumer.receive(60_000);
             if (m.getBody(byte[].class).length != size || !m.getStringProperty("region").equals("north")
                     || m.getLongProperty("n") < 0 || !m.getBooleanProperty("urgent")) {
                 throw new IllegalStateException("wrong message " + i);
             }
         }
+        return m;
     }
 }
