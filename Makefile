@@ -20,7 +20,7 @@
 # interop-rabbitmq  runs them with RabbitMQ 4.0 and 4.3
 # interop-clusters  runs the tests with several brokers, and the ledger across a failover of each cluster
 # interop-ledger    sends 100,000 messages in 1,000 groups through Clients under faults, on each
-#                   broker of make interop
+#                   broker of make interop, and 20,000 through transactions
 # interop-workers   sends 100,000 messages in 1,000 groups through Workers on each broker except
 #                   RabbitMQ 4.0 and 4.2; some 10 minutes. MESSAGES=10000 sends fewer
 #
@@ -106,7 +106,7 @@ bench-peers-once: jvm
 	@$(inputs) && $(peers) once
 
 bench-client:
-	$(GO) test -tags interop -run '^$$' -bench '^BenchmarkClient$$' -benchtime 1x ./internal/interop
+	$(GO) test -tags interop -run '^$$' -bench '^BenchmarkClient(Tx)?$$' -benchtime 1x ./internal/interop
 
 bench-window:
 	@GO=$(GO) internal/bench/window/run
@@ -142,7 +142,7 @@ interop-clusters:
 	$(GO) test -tags interop -count=1 -v -timeout 25m -run '^TestCluster' ./internal/interop
 
 interop-ledger:
-	AMQPJMS_LONG=1 $(GO) test -tags interop -count=1 -v -parallel 1 -timeout 60m -run '^TestLedger$$' ./internal/interop
+	AMQPJMS_LONG=1 $(GO) test -tags interop -count=1 -v -parallel 1 -timeout 60m -run '^TestLedger(Tx)?$$' ./internal/interop
 
 interop-workers:
 	$(GO) test -tags interop -count=1 -v -timeout 40m -run '^TestWorkers$$' ./internal/interop
