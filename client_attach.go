@@ -127,13 +127,13 @@ func (c *Client) attachUntilDone(ctx, leaving context.Context, from Consumer, o 
 				return err
 			}
 			existed = true
-			pause.lasted(time.Since(since))
+			pause.lasted(max(time.Since(since)-drainLimit, 0)) // which even a run that fails at once can take
 		} else if ctx.Err() == nil && !k.lost() && isRefusal(err, existed) {
 			return fmt.Errorf("amqpjms: consume from %v: %w", from.Destination, err)
 		}
 		report(err)
 		if ctx.Err() == nil && !k.lost() {
-			c.log.WarnContext(ctx, "amqpjms: consumer detached, will retry", "source", from.Destination.String(), "error", err)
+			c.log.WarnContext(ctx, "amqpjms: consumer detached, will retry", "source", from.Destination.brief(), "error", err)
 			pause.wait(ctx)
 		}
 	}

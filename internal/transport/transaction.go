@@ -28,7 +28,7 @@ const (
 	transferState    = 7
 	dispositionState = 4
 
-	maxTxnID = 32 // bytes [amqp 4.5.4]
+	maxTxnID = 128 // bytes, which fit half a frame; Artemis exceeds the 32 of [amqp 4.5.4]
 )
 
 // A TxnID identifies a transaction. It is an encoded binary, or nil for none.

@@ -1,6 +1,7 @@
 package interop;
 
 import java.io.File;
+import java.security.cert.X509Certificate;
 import java.util.Map;
 import java.util.Set;
 import org.apache.activemq.artemis.api.core.QueueConfiguration;
@@ -16,7 +17,8 @@ import org.apache.activemq.artemis.core.server.ActiveMQServers;
 import org.apache.activemq.artemis.core.server.JournalType;
 import org.apache.activemq.artemis.core.settings.impl.AddressFullMessagePolicy;
 import org.apache.activemq.artemis.core.settings.impl.AddressSettings;
-import org.apache.activemq.artemis.spi.core.security.ActiveMQSecurityManager;
+import org.apache.activemq.artemis.spi.core.protocol.RemotingConnection;
+import org.apache.activemq.artemis.spi.core.security.ActiveMQSecurityManager2;
 
 /**
  * ActiveMQ Artemis on 127.0.0.1: {@code EmbeddedArtemis PORT [data=DIR] [login=USER:PASSWORD] [role=ROLE other=PORT]}.
@@ -72,8 +74,18 @@ public final class EmbeddedArtemis {
         return new AddressSettings().setMaxSizeBytes(100_000).setPageSizeBytes(10_000).setAddressFullMessagePolicy(whenFull);
     }
 
-    /** Lets one user do everything. */
-    private record OneUser(String login) implements ActiveMQSecurityManager {
+    /** Lets one user do everything, except on addresses that begin with "forbidden.". */
+    private record OneUser(String login) implements ActiveMQSecurityManager2 {
+        @Override
+        public boolean validateUser(String user, String password, X509Certificate[] certificates) {
+            return validateUser(user, password);
+        }
+
+        @Override
+        public boolean validateUserAndRole(String user, String password, Set<Role> roles, CheckType check, String address, RemotingConnection connection) {
+            return validateUser(user, password) && !address.startsWith("forbidden.");
+        }
+
         @Override
         public boolean validateUser(String user, String password) {
             return (user + ":" + password).equals(login);
