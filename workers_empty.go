@@ -42,8 +42,8 @@ type emptyWatch struct {
 	link *transport.Link
 
 	taken       uint32 // messages so far
-	held        map[*work]struct{}
-	lastSettled uint64    // a fingerprint
+	held        map[*work]identity
+	lastSettled identity
 	lastNew     time.Time // when a message last arrived that had not been given up before
 
 	asking    time.Time // since when an answer is wanted, or zero
@@ -55,7 +55,7 @@ type emptyWatch struct {
 
 // endWhenEmpty gives a run a watch. Call it before run, and after the tally is set.
 func (r *workRun) endWhenEmpty(link *transport.Link) {
-	r.empty = &emptyWatch{link: link, held: map[*work]struct{}{}}
+	r.empty = &emptyWatch{link: link, held: map[*work]identity{}}
 	if lost := r.tally.lostLinks; len(lost) > 0 {
 		r.seed = lost[0].seed
 	}
@@ -70,19 +70,19 @@ func (e *emptyWatch) endQuestion() { e.asking, e.sent = time.Time{}, false }
 // settled notes a message that is no longer held. e may be nil.
 func (e *emptyWatch) settled(w *work) {
 	if e != nil {
+		e.lastSettled = e.held[w]
 		delete(e.held, w)
-		e.lastSettled = w.sum
 	}
 }
 
 // watchArrival notes a message that has joined the queue. r.mu is held.
 func (r *workRun) watchArrival(w *work) {
-	e := r.empty
-	e.taken, e.held[w], e.dry, e.confirmed = e.taken+1, struct{}{}, false, time.Time{}
+	e, who := r.empty, identify(w)
+	e.taken, e.held[w], e.dry, e.confirmed = e.taken+1, who, false, time.Time{}
 	if !e.sent || r.credit <= 0 {
 		e.endQuestion()
 	}
-	r.tally.lostLinks = slices.DeleteFunc(r.tally.lostLinks, func(l lostLink) bool { return l.had[w.sum] })
+	r.tally.lostLinks = slices.DeleteFunc(r.tally.lostLinks, func(l lostLink) bool { return l.had[who] })
 	switch {
 	case w.returns == 0:
 		e.lastNew = w.arrived
@@ -175,12 +175,26 @@ func (r *workRun) unconfirmed(why string) {
 	r.finish(errUnconfirmed.mark(fmt.Errorf("amqpjms: consume from %s until it is empty: %s", quoteDestination(r.Consumer.Destination), why)))
 }
 
+// An identity is a message's id, or else its fingerprint. The id comes first because ActiveMQ encodes a
+// message anew when it raises the delivery count.
+type identity struct {
+	id  ID
+	sum uint64
+}
+
+func identify(w *work) identity {
+	if id, _ := w.view.MessageID(); !id.IsZero() { // an invalid id is zero
+		return identity{id: id}
+	}
+	return identity{sum: w.sum}
+}
+
 // A lostLink is an earlier link of a consumer. Until the broker notices the loss, it keeps that link's
 // messages and tells the next one that it has none. The return of any shows that it has noticed.
 type lostLink struct {
-	had   map[uint64]bool // fingerprints
-	seed  maphash.Seed    // of those, which later runs must use too
-	until time.Time       // after that, another consumer is assumed to have them
+	had   map[identity]bool
+	seed  maphash.Seed // of fingerprints, which later runs must use too
+	until time.Time    // after that, another consumer is assumed to have them
 }
 
 type lostLinks []lostLink
@@ -199,9 +213,9 @@ func (r *workRun) watchLoss() {
 	if r.policy.flushes() || from.Destination.Kind.IsTopic() && from.Subscription == "" && !isFQQN(from.Destination) {
 		return // nothing comes back
 	}
-	had := map[uint64]bool{e.lastSettled: true} // if any outcome was lost, the last one was
-	for w := range e.held {
-		had[w.sum] = true
+	had := map[identity]bool{e.lastSettled: true} // if any outcome was lost, the last one was
+	for _, who := range e.held {
+		had[who] = true
 	}
 	wait := takeBackWait
 	if silent := e.sent && time.Since(e.asking) > time.Second; silent || len(e.held) > 0 {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/stretchr/testify/require"
@@ -139,11 +140,13 @@ func TestUntilEmptyWaitsForTheMessagesOfALostLink(t *testing.T) {
 	type row struct {
 		noticed, ends time.Duration
 		handled       string
+		recoded       bool
 	}
 	withRigs(t, map[string]row{
-		"noticed at once": {0, 0, "a"},
-		"noticed late":    {time.Minute, time.Minute, "a"},
-		"never noticed":   {time.Hour, 75 * time.Second, ""},
+		"noticed at once": {handled: "a"},
+		"encoded anew":    {handled: "a", recoded: true},
+		"noticed late":    {noticed: time.Minute, ends: time.Minute, handled: "a"},
+		"never noticed":   {noticed: time.Hour, ends: 75 * time.Second},
 	}, func(t *testing.T, g *rig, r row) {
 		first := halfOpen{g.broker.Dial()}
 		defer first.Conn.Close()
@@ -155,8 +158,16 @@ func TestUntilEmptyWaitsForTheMessagesOfALostLink(t *testing.T) {
 			}
 			return first, nil
 		}
+		m := &amqp.Message{Value: "a", Properties: &amqp.MessageProperties{}}
+		if r.recoded {
+			m.Properties.MessageID = "1"
+			g.broker.Redeliver = func([]byte, bool) []byte {
+				m.ApplicationProperties = map[string]any{}
+				return must(m.MarshalBinary())
+			}
+		}
 		g.dial()
-		g.publish("q", "a")
+		g.broker.Publish("q", must(m.MarshalBinary()))
 		start := time.Now()
 		require.NoError(t, <-g.consume(fromQueue("q"), untilEmpty(), func(ctx context.Context, _ amqpjms.View) error {
 			if !cut.Swap(true) {
