@@ -1,6 +1,6 @@
 // Package amqptest has a small in-memory AMQP 1.0 broker for tests. It records the frames that its
-// clients send, and supports queues, topics, subscriptions and temporary destinations like a JMS
-// broker. It ignores selectors and sends no heartbeats.
+// clients send, and supports queues, topics, subscriptions, temporary destinations and transactions
+// like a JMS broker. It ignores selectors and sends no heartbeats.
 package amqptest
 
 import (
@@ -18,6 +18,14 @@ type Broker struct {
 
 	// Outcome returns the encoded delivery state for a received message. If nil, it is accepted.
 	Outcome func(address string, message []byte) []byte
+
+	// Commit returns the outcome of a commit of these messages. Accepted and NoAnswer commit, and any
+	// other rolls back. If nil, it is accepted.
+	Commit func(messages [][]byte) []byte
+
+	// CutsAfter sees each frame in either direction, and reports whether it is the last of its
+	// connection. A client's last frame takes effect, but gets no answer. It may be nil.
+	CutsAfter func(f Frame, fromClient bool) bool
 
 	// Password, unless it is "", is the one that SASL PLAIN must give.
 	Password string
@@ -47,6 +55,7 @@ type Broker struct {
 
 	Product          string // announced in the open
 	Sessions         int    // unless it is 0, channel-max plus one; a connection that begins more is dropped
+	MaxFrame         uint32 // unless it is 0, max-frame-size; a connection that exceeds it is dropped
 	UniqueIDs        bool   // refuse a container-id that is in use, as ActiveMQ does
 	FirstDelivery    uint32 // the first delivery-id of a connection
 	RequeuesRejected bool
@@ -62,9 +71,11 @@ type Broker struct {
 	queues      map[string]*queue // by address
 	topics      map[string][]*queue
 	kept        map[string]*queue // subscriptions by key
+
+	transactions Transactions
 }
 
-// A Frame is a frame that a client sent.
+// A Frame is a frame of a connection.
 type Frame struct {
 	Connection, Channel int
 	Name                string // of the performative
@@ -82,6 +93,7 @@ type Attach struct {
 	Capabilities []string
 	source       []byte
 	browses      bool
+	coordinator  bool
 }
 
 // An Answer changes the normal answer to an attach.
@@ -92,6 +104,7 @@ type Answer struct {
 	Blocked bool   // grant a sender no credit
 	Silence bool   // do not answer
 
+	PlainTarget    bool // take a coordinator for an ordinary target
 	RefuseSilently bool // refuse with a null terminus and a detach without an error
 	PreSettles     bool // settle each delivery to a receiver as it is sent
 	MaxMessage     int  // announce this max-message-size
@@ -103,6 +116,9 @@ func Accepted() []byte { return []byte{0x00, 0x53, 0x24, 0x45} }
 func Rejected() []byte { return []byte{0x00, 0x53, 0x25, 0x45} }
 func Released() []byte { return []byte{0x00, 0x53, 0x26, 0x45} }
 func Modified() []byte { return []byte{0x00, 0x53, 0x27, 0x45} }
+
+// NoAnswer stands in for a delivery state that is never sent.
+func NoAnswer() []byte { return []byte("no answer") }
 
 // RejectedWith returns a rejected state with an error condition.
 func RejectedWith(condition string) []byte {

@@ -53,6 +53,12 @@ func fieldsOf(b []byte) (fields [][]byte, rest []byte) {
 	return fields, b[end:]
 }
 
+func descriptorOf(b []byte) uint64 {
+	r := wire.NewReader(b)
+	code, _ := r.Descriptor()
+	return code
+}
+
 // at returns field i, or nil.
 func at(fields [][]byte, i int) []byte {
 	if i >= len(fields) {

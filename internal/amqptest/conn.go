@@ -18,10 +18,12 @@ type connection struct {
 	number    int
 	container string
 	socket    net.Conn
-	maxFrame  uint32 // of the client
-	out       chan []byte
+	maxFrame  uint32              // of the client
+	out       chan []byte         // frames to write; nil closes the socket
 	links     map[[2]uint32]*link // by channel and handle
 	delivery  uint32
+
+	transactions map[string]*transaction // by encoded id
 }
 
 // Dial connects to the broker. Closing the connection ends it.
@@ -45,6 +47,7 @@ func (b *Broker) Serve(l net.Listener) {
 func (b *Broker) start(there net.Conn) {
 	b.mu.Lock()
 	c := &connection{broker: b, delivery: b.FirstDelivery, socket: there, number: b.connections, out: make(chan []byte, 1000), links: map[[2]uint32]*link{}}
+	c.transactions = map[string]*transaction{}
 	b.connections++
 	b.logins = append(b.logins, Login{Connection: c.number})
 	b.live = append(b.live, c)
@@ -53,7 +56,9 @@ func (b *Broker) start(there net.Conn) {
 	go func() {
 		defer close(written)
 		for f := range out {
-			if _, err := there.Write(f); err != nil {
+			if f == nil {
+				there.Close()
+			} else if _, err := there.Write(f); err != nil {
 				break
 			}
 		}
@@ -91,7 +96,7 @@ func (c *connection) serve(there net.Conn) {
 			return
 		}
 		size := binary.BigEndian.Uint32(head)
-		if size < 8 || size > maxFrame {
+		if size < 8 || size > cmp.Or(c.broker.MaxFrame, maxFrame) {
 			return
 		}
 		body := make([]byte, size-8)
@@ -111,9 +116,12 @@ func (c *connection) frame(channel uint16, body []byte) bool {
 	c.broker.mu.Lock()
 	defer c.broker.mu.Unlock()
 	defer c.broker.serveNode()
-	r := wire.NewReader(body)
-	code, _ := r.Descriptor()
+	if c.out == nil { // cut
+		return true
+	}
+	code := descriptorOf(body)
 	c.broker.frames = append(c.broker.frames, Frame{c.number, int(channel), names[code], body})
+	c.offerCut(channel, body, true)
 	fields, rest := fieldsOf(body)
 	switch code {
 	case 0x10:
@@ -170,7 +178,10 @@ func (c *connection) open(fields [][]byte) bool {
 	} else if b.Greet != nil {
 		greeting = b.Greet(b.logins[c.number])
 	}
-	var channelMax []byte
+	var frameMax, channelMax []byte
+	if b.MaxFrame > 0 {
+		frameMax = wire.AppendUint(nil, b.MaxFrame)
+	}
 	if b.Sessions > 0 {
 		channelMax = binary.BigEndian.AppendUint16([]byte{0x60}, uint16(b.Sessions-1))
 	}
@@ -183,7 +194,7 @@ func (c *connection) open(fields [][]byte) bool {
 	if greeting.Offers != "" {
 		offers = wire.AppendSymbol(nil, greeting.Offers)
 	}
-	c.write(0, composite(0x10, wire.AppendString(nil, "amqptest"), nil, nil, channelMax, nil, nil, nil, offers, nil, Fields(properties)))
+	c.write(0, composite(0x10, wire.AppendString(nil, "amqptest"), nil, frameMax, channelMax, nil, nil, nil, offers, nil, Fields(properties)))
 	if greeting.Close != nil {
 		c.write(0, composite(0x18, greeting.Close))
 		return false
@@ -207,4 +218,5 @@ func (c *connection) write(channel uint16, body []byte) {
 	}
 	f := binary.BigEndian.AppendUint32(nil, uint32(8+len(body)))
 	c.out <- append(append(f, 2, 0, byte(channel>>8), byte(channel)), body...)
+	c.offerCut(channel, body, false)
 }

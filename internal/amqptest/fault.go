@@ -11,12 +11,23 @@ func (b *Broker) Cut() {
 	}
 }
 
+// offerCut asks Broker.CutsAfter about a frame. What was written before a cut still arrives.
+func (c *connection) offerCut(channel uint16, body []byte, fromClient bool) {
+	if cuts := c.broker.CutsAfter; cuts != nil && cuts(Frame{c.number, int(channel), names[descriptorOf(body)], body}, fromClient) {
+		c.out <- nil
+		c.out = nil
+	}
+}
+
 // Detach detaches the links of an address without closing them. A client that answers with a closing
 // detach deletes its durable subscription.
-func (b *Broker) Detach(address string) {
+func (b *Broker) Detach(address string) { b.DetachWith(address, nil) }
+
+// DetachWith is like Detach with an error from [Failure].
+func (b *Broker) DetachWith(address string, failure []byte) {
 	b.eachLink(address, func(l *link) {
 		l.detached, l.credit = true, 0
-		l.conn.write(l.channel, composite(0x16, wire.AppendUint(nil, l.Handle)))
+		l.conn.write(l.channel, composite(0x16, wire.AppendUint(nil, l.Handle), nil, failure))
 	})
 }
 

@@ -20,6 +20,7 @@ type link struct {
 	count     uint32 // deliveries
 	unsettled map[uint32]message
 	delivery  []byte // id of the incoming delivery
+	state     []byte // its state
 	partial   []byte // its payload so far
 	detached  bool   // by the broker, which waits for the answer
 }
@@ -32,6 +33,9 @@ func (c *connection) attach(channel uint16, encoded []byte, fields [][]byte) {
 		terminus, _ = fieldsOf(a.source)
 	}
 	a.Address = text(at(terminus, 0))
+	if a.coordinator = descriptorOf(at(fields, 6)) == 0x30; a.coordinator {
+		a.Address = Coordinator
+	}
 	dynamic := at(terminus, 4)
 	a.Dynamic = len(dynamic) > 0 && dynamic[0] == 0x41
 	a.Durable = number(at(terminus, 1)) == 2 && text(at(terminus, 2)) == "never"
@@ -77,6 +81,9 @@ func (c *connection) attach(channel uint16, encoded []byte, fields [][]byte) {
 		node = nil
 	}
 	source, target := composite(0x28), composite(0x29, node)
+	if a.coordinator = a.coordinator && !answer.PlainTarget; a.coordinator {
+		target = at(fields, 6)
+	}
 	if a.Receiver {
 		var filter []byte
 		if !answer.NoEcho {
@@ -133,7 +140,9 @@ func (c *connection) transfer(channel uint16, fields [][]byte, message []byte) {
 		return
 	}
 	if l.partial == nil {
-		l.delivery = at(fields, 1)
+		l.delivery, l.state = at(fields, 1), at(fields, 7)
+	} else if !slices.Equal(l.state, at(fields, 7)) { // each frame must name the transaction [amqp 4.4.1]
+		c.broker.transactions.UnknownIDs++
 	}
 	if more := at(fields, 5); len(more) > 0 && more[0] == 0x41 {
 		l.partial = append(l.partial, message...)
@@ -147,17 +156,29 @@ func (c *connection) transfer(channel uint16, fields [][]byte, message []byte) {
 	if c.broker.Outcome != nil {
 		state = c.broker.Outcome(l.Address, message)
 	}
-	switch b := c.broker; {
+	switch {
+	case slices.Equal(state, NoAnswer()):
+	case descriptorOf(l.state) == 0x34:
+		state = l.post(message, state)
 	case !slices.Equal(state, Accepted()):
-	case b.Delay != nil && b.Delay(message) > 0:
-		time.AfterFunc(b.Delay(message), func() { b.Publish(l.Address, message) })
+	case l.coordinator:
+		state = l.control(message)
 	default:
-		b.publish(l.Address, message)
+		c.broker.store(l.Address, message)
 	}
-	if c.broker.NeverSettles {
+	if c.broker.NeverSettles || slices.Equal(state, NoAnswer()) {
 		return
 	}
 	c.write(channel, composite(0x15, wire.AppendBoolean(nil, true), l.delivery, nil, wire.AppendBoolean(nil, true), state))
+}
+
+// store publishes an accepted message after its delay.
+func (b *Broker) store(address string, message []byte) {
+	if b.Delay != nil && b.Delay(message) > 0 {
+		time.AfterFunc(b.Delay(message), func() { b.Publish(address, message) })
+	} else {
+		b.publish(address, message)
+	}
 }
 
 func (c *connection) disposition(channel uint16, fields [][]byte) {
@@ -166,12 +187,13 @@ func (c *connection) disposition(channel uint16, fields [][]byte) {
 	if len(at(fields, 2)) > 0 && at(fields, 2)[0] != 0x40 {
 		last = number(at(fields, 2))
 	}
-	r := wire.NewReader(at(fields, 4))
-	state, _ := r.Descriptor()
+	state := descriptorOf(at(fields, 4))
 	details, _ := fieldsOf(at(fields, 4))
 	for _, l := range c.links {
 		for id := first; id-first <= last-first && l.channel == channel; id++ {
-			if m, ok := l.unsettled[id]; ok {
+			if m, ok := l.unsettled[id]; ok && state == 0x34 {
+				l.retire(id, details)
+			} else if ok {
 				delete(l.unsettled, id)
 				if m.settle != nil {
 					m.settle(dispositionOf(state, details))
@@ -197,11 +219,13 @@ func (c *connection) detach(channel uint16, handle uint32, closed bool) {
 	delete(c.links, key)
 	b := c.broker
 	if !l.Receiver {
+		l.rollBack()
 		if l.Dynamic {
 			delete(b.topics, l.Address)
 		}
 		return
 	}
+	defer clear(l.unsettled)
 	q := l.from
 	q.links = slices.DeleteFunc(q.links, func(other *link) bool { return other == l })
 	if l.node != nil {
