@@ -64,9 +64,12 @@ func (*scriptConn) SetWriteDeadline(time.Time) error { return nil }
 func atOnce() int { return 1 << 16 }
 
 // readAll returns what go-amqp would read of frames that follow a protocol header.
-func readAll(frames []byte, maxMessage int, piece func() int) (*Conn, []byte, error) {
+func readAll(frames []byte, maxMessage int, piece func() int, prepare ...func(*Conn)) (*Conn, []byte, error) {
 	c := Wrap(&scriptConn{in: append([]byte(amqpHeader), frames...), piece: piece}, MinFrame, maxMessage)
 	defer c.Close()
+	for _, f := range prepare {
+		f(c)
+	}
 	var got []byte
 	for {
 		b := make([]byte, piece())
@@ -132,15 +135,20 @@ func TestPeer(t *testing.T) {
 	require.Equal(t, Peer{Capabilities: []string{"X"}, Sessions: 64, MaxFrame: 4096, Unauthorized: true}, c.Peer())
 }
 
-// Any bytes give the same result however they are split into reads.
+// Any bytes give the same result however they are split into reads, in a transaction too.
 func FuzzReadSplit(f *testing.F) {
 	f.Add(uint64(1), framed(first+"0053", "", aborted, only, "005316 c0 02 01 43", "005310 45", last+"0102030405"))
+	for _, r := range recordings(f) {
+		f.Add(uint64(1), framed(peerBegins(), r["send-attach"].Text("broker"), r["send-declare"].Text("broker"), r["send-transfer"].Text("broker")))
+	}
 	f.Fuzz(func(t *testing.T, seed uint64, in []byte) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		_, want, wantErr := readAll(in, 4, atOnce)
-		_, got, err := readAll(in, 4, func() int { return 1 + random.IntN(40) })
-		require.Equal(t, want, got)
-		require.EqualError(t, err, wantErr.Error())
+		for _, prepare := range []func(*Conn){func(*Conn) {}, asCoordinator, asEnlisted} {
+			_, want, wantErr := readAll(in, 4, atOnce, prepare)
+			_, got, err := readAll(in, 4, func() int { return 1 + random.IntN(40) }, prepare)
+			require.Equal(t, want, got)
+			require.EqualError(t, err, wantErr.Error())
+		}
 	})
 }
 

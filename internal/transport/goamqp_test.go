@@ -92,6 +92,30 @@ func TestGoAMQP(t *testing.T) {
 			require.Len(d.t, frames, 3)
 			return frames[1].code == performEnd || frames[1].channel != 0
 		},
+		"coordinator": func(d *duet) bool {
+			_, _, err := d.coordinator()
+			target, _ := d.last(performAttach).composite(attachTarget)
+			return err == nil && target == targetCoordinator
+		},
+		"declared": func(d *duet) bool {
+			if d.wrapped == nil {
+				return d.acceptedWith(d.sender(), list(stateDeclared, someTxn))
+			}
+			s, _, err := d.coordinator()
+			return err == nil && d.acceptedWith(s, list(stateDeclared, someTxn))
+		},
+		"transactional transfer": func(d *duet) bool {
+			s := d.sender()
+			d.enlist()
+			return d.acceptedWith(s, list(stateTransactional, someTxn, accepted))
+		},
+		"transactional acceptance": func(d *duet) bool {
+			r := d.receiver()
+			d.enlist()
+			require.True(d.t, d.settles(r, 0))
+			state, _ := d.last(performDisposition).composite(dispositionState)
+			return state == stateTransactional
+		},
 		"outcomes": func(d *duet) bool {
 			d.sender()
 			return bytes.Contains(d.last(performAttach).fields[attachSource], []byte("amqp:rejected:list"))

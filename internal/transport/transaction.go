@@ -34,9 +34,16 @@ const (
 // A TxnID identifies a transaction. It is an encoded binary, or nil for none.
 type TxnID []byte
 
+// equal reports whether both name the same transaction, in whichever encoding.
+func (id TxnID) equal(other TxnID) bool {
+	a, b := wire.NewReader(id), wire.NewReader(other)
+	return bytes.Equal(a.Binary(), b.Binary()) && a.Err() == nil && b.Err() == nil
+}
+
 // transacting is what a session has to do with transactions. Conn.mu guards it.
 type transacting struct {
-	coordinator bool  // its link is to a coordinator
+	asked       bool  // its link has asked for a coordinator
+	coordinator bool  // and has got one
 	declared    TxnID // the coordinator's last answer
 	enlisted    TxnID // of its transfers and acceptances
 }
@@ -91,8 +98,11 @@ func (l *Link) Ended() bool {
 }
 
 // toCoordinator replaces the target in an attach of go-amqp, if it has a name from Coordinate.
+// c.mu is held.
 func (c *Conn) toCoordinator(f *frame) {
-	if _, ok := c.coordinators.Load(f.text(attachName)); ok {
+	s := c.sessions[f.channel]
+	if _, ok := c.coordinators.Load(f.text(attachName)); ok && s != nil {
+		s.asked = true
 		f.set(attachTarget, appendComposite(nil, targetCoordinator, appendSymbols(nil, "amqp:local-transactions")))
 	}
 }
@@ -103,7 +113,7 @@ func (c *Conn) fromCoordinator(f *frame) {
 		return
 	}
 	f.set(attachTarget, appendComposite(nil, terminusTarget))
-	if s := c.in.sessions[f.channel]; s != nil {
+	if s := c.in.sessions[f.channel]; s != nil && s.asked {
 		s.coordinator = true
 		c.transacts.Store(true)
 	}
@@ -157,7 +167,7 @@ func (c *Conn) plainOutcome(f *frame) {
 	outcome := wire.AppendNull(nil) // unknown, as a plain send must not pass for accepted
 	switch s := c.in.sessions[f.channel]; {
 	case s == nil:
-	case code == stateTransactional && s.enlisted != nil && fields[1] != nil:
+	case code == stateTransactional && s.enlisted.equal(fields[0]) && fields[1] != nil:
 		outcome = fields[1]
 	case code == stateDeclared && s.coordinator:
 		r := wire.NewReader(fields[0])
