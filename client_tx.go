@@ -64,6 +64,8 @@ func (c *Client) Transact(ctx context.Context, f func(*Tx) error) error {
 	}
 	if err == nil {
 		err = (&committer{conn: k}).commit(ctx, []*txUnit{u})
+	} else {
+		c.sends.add(len(outputs), err)
 	}
 	if err = cmp.Or(err, u.err); err != nil && !errors.Is(err, ErrOutcomeUnknown) {
 		return notCommitted(err)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -25,6 +24,7 @@ const (
 
 const (
 	errBlocked       = reason("the destination takes no messages for now")
+	errNoSession     = reason("no session of the connection became free")
 	errCommitRefused = reason("the broker refused the commit")
 )
 
@@ -45,7 +45,7 @@ type txUnit struct {
 type committer struct {
 	conn    *connection
 	accept  func(context.Context, transport.TxnID, []*txUnit) error // nil for Transact
-	blocked map[Destination]time.Time                               // since when
+	blocked map[Destination]bool                                    // at the last try
 }
 
 // A txRoute has the outputs of a transaction for one destination, in order.
@@ -54,6 +54,7 @@ type txRoute struct {
 	outputs []output
 	units   []*txUnit // of each output
 	errs    []error   // likewise
+	singly  bool      // each output waits for the outcome of the one before
 	broken  bool      // its link cannot be used again
 }
 
@@ -67,10 +68,10 @@ func (c *committer) commit(ctx context.Context, units []*txUnit) (err error) {
 	}()
 	for rest, renewed := slices.Clone(units), false; len(rest) > 0; {
 		var failed []*txRoute
-		failed, err = c.try(ctx, rest)
-		stale := errors.Is(err, errLinkEnded) || slices.ContainsFunc(failed, func(r *txRoute) bool { return errors.Is(r.errs[0], errLinkEnded) })
+		failed, err = c.try(ctx, rest, renewed && len(rest) > 1)
+		ended := errors.Is(err, errLinkEnded) || err == nil && slices.ContainsFunc(failed, func(r *txRoute) bool { return slices.ContainsFunc(r.errs, endsLink) })
 		switch {
-		case stale && !renewed: // a link of the cache had ended
+		case ended && !renewed: // if an output has ended the link, sending singly shows which
 			renewed = true
 			continue
 		case err != nil || len(failed) == 0:
@@ -85,14 +86,14 @@ func (c *committer) commit(ctx context.Context, units []*txUnit) (err error) {
 }
 
 // try runs one transaction. If it returns routes, they have failed, and nothing is committed.
-func (c *committer) try(ctx context.Context, units []*txUnit) (failed []*txRoute, err error) {
+func (c *committer) try(ctx context.Context, units []*txUnit, singly bool) (failed []*txRoute, err error) {
 	k, routes := c.conn, routesOf(units)
 	l, err := k.claimLane(ctx, len(routes))
 	if err != nil {
 		return nil, err
 	}
 	for _, r := range routes {
-		r.sender = l.hold(r.outputs[0].to)
+		r.sender, r.singly = l.hold(r.outputs[0].to), singly
 	}
 	if failed = c.each(ctx, routes, c.attach); len(failed) == 0 {
 		if err = l.declare(ctx); err == nil {
@@ -108,7 +109,10 @@ func (c *committer) try(ctx context.Context, units []*txUnit) (failed []*txRoute
 		}
 		if err == nil {
 			l.release(nil)
-			maps.DeleteFunc(c.blocked, func(to Destination, _ time.Time) bool { return l.holds(to) })
+			for _, r := range routes {
+				delete(c.blocked, r.sender.to)
+				c.noteRequester(ctx, r.outputs[0], pace.Taken)
+			}
 			return nil, nil
 		}
 	}
@@ -152,13 +156,25 @@ func (c *committer) each(ctx context.Context, routes []*txRoute, step func(conte
 }
 
 func (c *committer) attach(ctx context.Context, r *txRoute) {
-	r.failFrom(0, r.sender.await(ctx))
+	r.failFrom(0, awaitLink(ctx, r.sender))
+}
+
+// awaitLink waits for a link of a lane, but not for ever: blocked calls of Send, or consumers that
+// started after the claim, may have its session.
+func awaitLink(ctx context.Context, s *sender) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, answerLimit, errNoSession) // longer than a begin and an attach can take
+	defer cancel()
+	err := s.await(ctx)
+	if err != nil && context.Cause(ctx) == errNoSession {
+		return errNoSession
+	}
+	return err
 }
 
 // send transfers the outputs of a route, for as long as they make progress.
 func (c *committer) send(ctx context.Context, r *txRoute) {
 	patience := blockedAfter
-	if _, was := c.blocked[r.sender.to]; was {
+	if c.blocked[r.sender.to] {
 		patience = stillBlockedAfter
 	}
 	largest := slices.MaxFunc(r.outputs, func(a, b output) int { return len(a.encoded) - len(b.encoded) })
@@ -167,7 +183,7 @@ func (c *committer) send(ctx context.Context, r *txRoute) {
 	defer cancel()
 	timer := time.AfterFunc(patience, cancel)
 	defer timer.Stop()
-	c.conn.transferAll(ctx, r.sender, len(r.outputs), func(i int) ([]byte, error) { return r.outputs[i].encoded, nil }, func(i int, err error) bool {
+	report := func(i int, err error) bool {
 		switch {
 		case r.broken: // only the first is to blame for the end of a link
 		case err != nil && ctx.Err() != nil:
@@ -178,7 +194,16 @@ func (c *committer) send(ctx context.Context, r *txRoute) {
 			timer.Reset(patience)
 		}
 		return err == nil
-	})
+	}
+	if r.singly {
+		for i, o := range r.outputs {
+			if !report(i, c.conn.transferOn(ctx, r.sender, o.encoded)) {
+				break
+			}
+		}
+	} else {
+		c.conn.transferAll(ctx, r.sender, len(r.outputs), func(i int) ([]byte, error) { return r.outputs[i].encoded, nil }, report)
+	}
 	if r.broken {
 		r.sender.link.Seal()
 	}
@@ -196,18 +221,19 @@ func rolledBack(err error) error {
 	if !errors.Is(err, ErrOutcomeUnknown) {
 		return err
 	}
-	return &overruled{strings.TrimPrefix(err.Error(), ErrOutcomeUnknown.Error()+": "), ErrNotSent, err}
+	text := strings.TrimPrefix(err.Error(), ErrOutcomeUnknown.Error()+": ")
+	return &overruled{strings.Replace(text, doubtfulRefusal{}.Error(), "not accepted by the peer", 1), ErrNotSent, err}
 }
 
 // blame fails the units whose outputs have failed on a route, but drops replies that nobody waits for.
 func (c *committer) blame(ctx context.Context, r *txRoute) {
 	client, to := c.conn.client, r.sender.to
 	for i, err := range r.errs {
-		if _, was := c.blocked[to]; err == errBlocked && !was {
+		if err == errBlocked {
 			if c.blocked == nil || len(c.blocked) >= maxSenders {
-				c.blocked = map[Destination]time.Time{}
+				c.blocked = map[Destination]bool{}
 			}
-			c.blocked[to] = time.Now().Add(-blockedAfter)
+			c.blocked[to] = true
 		}
 		switch u, reply := r.units[i], r.outputs[i].reply; {
 		case err == nil || u.err != nil:
@@ -215,12 +241,18 @@ func (c *committer) blame(ctx context.Context, r *txRoute) {
 			client.logDroppedReply(ctx, notSent(to, err))
 			client.sends.add(1, err)
 			u.outputs = slices.DeleteFunc(u.outputs, func(o output) bool { return o.reply && o.to == to })
-		case reply && err == errBlocked && to.Kind.IsTemporary() && time.Since(c.blocked[to]) >= pace.Patience:
+		case c.noteRequester(ctx, r.outputs[i], pace.NotTaken):
 			u.err = Permanent(stuckError(to, notSent(to, err)))
 		default:
 			u.err = notSent(to, err)
 		}
 	}
+}
+
+// noteRequester records the result of a reply to a temporary destination, and reports whether that is
+// stuck by the rule of [Client.Reply].
+func (c *committer) noteRequester(ctx context.Context, o output, result pace.Result) (stuck bool) {
+	return o.reply && o.to.Kind.IsTemporary() && c.conn.requesters.Do(ctx, o.to, pace.Patience, func(context.Context) pace.Result { return result })
 }
 
 // A lane is the set of links of one transaction: a coordinator, and senders that no other call uses
@@ -241,24 +273,32 @@ func (k *connection) txRoom() int {
 // claimLane waits until there are sessions for all links of a transaction. If it took them one by one,
 // several transactions could each wait for those of the others.
 func (k *connection) claimLane(ctx context.Context, destinations int) (*lane, error) {
-	if destinations > k.txRoom() {
-		return nil, ErrUnsupported.because(fmt.Sprintf("the connection has too few sessions for a transaction with %d destinations", destinations))
-	}
 	number, err := k.lanes.Claim(ctx, destinations+1, k.txRoom())
 	if err != nil {
 		return nil, err
 	}
-	return &lane{conn: k, number: number, coordinator: k.holdSender(senderKey{lane: number})}, nil
+	if destinations > k.txRoom() { // which may have changed during the wait
+		k.lanes.Free(number)
+		return nil, ErrUnsupported.because(fmt.Sprintf("the connection has too few sessions for a transaction that needs %d: one for each destination, and one more", destinations+1))
+	}
+	return &lane{conn: k, number: number, coordinator: k.holdLiveSender(senderKey{lane: number})}, nil
 }
 
 func (l *lane) hold(to Destination) *sender {
-	s := l.conn.holdSender(senderKey{to, l.number})
+	s := l.conn.holdLiveSender(senderKey{to, l.number})
 	l.senders = append(l.senders, s)
 	return s
 }
 
-func (l *lane) holds(to Destination) bool {
-	return slices.ContainsFunc(l.senders, func(s *sender) bool { return s.to == to })
+// holdLiveSender is like holdSender, but replaces a link that has ended in the cache.
+func (k *connection) holdLiveSender(key senderKey) *sender {
+	s := k.holdSender(key)
+	if !isDone(s.ready) || s.err != nil || !s.link.Ended() {
+		return s
+	}
+	k.dropSender(s)
+	k.releaseSender(s)
+	return k.holdSender(key)
 }
 
 // control sends a message to the coordinator. After a failure the next transaction gets a new link, and
@@ -273,6 +313,9 @@ func (l *lane) control(ctx context.Context, name string, message []byte) error {
 }
 
 func (l *lane) declare(ctx context.Context) error {
+	if err := awaitLink(ctx, l.coordinator); err != nil {
+		return fmt.Errorf("declare: %w", err)
+	}
 	if err := l.control(ctx, "declare", transport.Declare()); err != nil {
 		return fmt.Errorf("declare: %w", rolledBack(err))
 	}
@@ -296,8 +339,11 @@ func (l *lane) commit(ctx context.Context) error {
 		return nil
 	case errors.Is(err, errLinkEnded): // not wrapped, since accepted inputs rule out another try
 		return fmt.Errorf("commit: %v", err)
-	case errors.Is(err, ErrNotAccepted) || ctx.Err() == nil && !l.conn.lost():
-		return fmt.Errorf("%w: %w", errCommitRefused, err)
+	case errors.Is(err, ErrNotAccepted) && !errors.Is(err, ErrOutcomeUnknown),
+		isCondition(err, "amqp:transaction:rollback", "amqp:transaction:timeout"): // perhaps in a detach [amqp 4.2]
+		return fmt.Errorf("%w: %w", errCommitRefused, rolledBack(err))
+	case ctx.Err() == nil && !l.conn.lost() && !errors.As(err, new(*amqp.ConnError)): // in doubt, but a message that comes back was refused
+		err = errCommitRefused.mark(err)
 	}
 	return fmt.Errorf("commit: %w", err)
 }
@@ -325,12 +371,13 @@ func (k *connection) checkTransactions(ctx context.Context) error {
 		return ErrUnsupported.because("amqpjms: RabbitMQ has no transactions over AMQP 1.0")
 	}
 	_, err := k.coordinates.get(ctx, k, func() (bool, error) {
-		l, err := k.claimLane(k.ctx, 0)
+		l, err := k.claimLane(k.ctx, 1)
 		if err != nil {
 			return false, err
 		}
 		defer l.release(nil)
-		if err = l.coordinator.await(k.ctx); err != nil && !k.lost() && isRefusal(err, false) {
+		err = l.coordinator.await(k.ctx)
+		if err != nil && !k.lost() && (isRefusal(err, false) || isCondition(err, amqp.ErrCondNotAllowed, amqp.ErrCondPreconditionFailed)) {
 			err = ErrUnsupported.mark(fmt.Errorf("amqpjms: the peer offers no transactions: %w", err))
 		}
 		return true, err

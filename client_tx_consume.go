@@ -80,7 +80,7 @@ func (q *commitQueue) nextUnits() (units []*txUnit) {
 		for _, o := range w.outputs {
 			destinations, bytes = withDestination(destinations, o.to), bytes+len(o.encoded)
 		}
-		_, alone := q.refusals.of(w)
+		alone := q.refusals.has(w)
 		if i > 0 && (alone || bytes > fullTxBytes || len(destinations) > min(maxTxDestinations, q.conn.txRoom())) {
 			break
 		}
@@ -117,25 +117,32 @@ type refusals struct {
 }
 
 type refusedCommit struct {
-	retries int   // before the attempt that was refused
-	err     error // nil if the message was not alone
+	retries int   // attempts so far, except that of err
+	err     error // of a commit of this message alone, until it is recalled
 }
 
 func newRefusals() *refusals {
 	return &refusals{seed: maphash.MakeSeed(), messages: map[uint64]refusedCommit{}}
 }
 
-func (f *refusals) of(w *work) (refusedCommit, bool) {
+func (f *refusals) has(w *work) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	r, ok := f.messages[w.sum]
-	return r, ok
+	_, ok := f.messages[w.sum]
+	return ok
 }
 
 // recall has a message that was refused alone start with that failure, so that it counts as an attempt.
+// That happens once: a message that is rejected and later sent again must reach the handler.
 func (f *refusals) recall(w *work) {
-	if r, _ := f.of(w); r.err != nil && w.err == nil {
-		w.retries, w.uncommitted = r.retries, r.err
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	r, ok := f.messages[w.sum]
+	if !ok || w.err != nil {
+		return
+	}
+	if w.retries, w.uncommitted = r.retries, r.err; r.err != nil {
+		f.messages[w.sum] = refusedCommit{retries: r.retries + 1}
 	}
 }
 

@@ -1,0 +1,287 @@
+package clienttest
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestConsumeTxCommitsFinishedWorkTogether(t *testing.T) {
+	withTxRigs(t, map[string]int{"1 handler": 1, "8 handlers": 8}, func(t *testing.T, g *rig, handlers int) {
+		g.dialFar()
+		texts := numbered("", 500)
+		g.publish("q", texts...)
+		require.NoError(t, <-g.consumeTx(amqpjms.ConsumeOptions{Handlers: handlers}, relay))
+		require.ElementsMatch(t, texts, g.queued("out"))
+		require.Empty(t, g.queued("q"))
+		require.Equal(t, 1, g.transactions().MostOpen)
+		require.Less(t, g.transactions().Committed, len(texts)/5)
+	})
+}
+
+func TestConsumeTxGroupWaitsForTheCommit(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		g.answer("out", amqptest.Answer{Blocked: true})
+		g.dial()
+		g.publish("q", "a/1", "a/2", "b/1")
+		g.consumeTx(amqpjms.ConsumeOptions{Held: 3}, relay)
+		require.Equal(t, []string{"a/1", "b/1"}, g.calls())
+		require.Zero(t, g.frames("disposition", ""))
+		require.Zero(t, g.consumer().Handled)
+		g.broker.Unblock("out")
+		require.Equal(t, []string{"a/1", "b/1", "a/2"}, g.queued("out"))
+		require.EqualValues(t, 3, g.consumer().Handled)
+	})
+}
+
+func TestConsumeTxDropsTheSendsOfAFailedHandler(t *testing.T) {
+	withTxRigs(t, map[string]func() error{
+		"error":  func() error { return io.EOF },
+		"panic":  func() error { panic("oops") },
+		"Goexit": func() error { runtime.Goexit(); return nil },
+	}, func(t *testing.T, g *rig, fail func() error) {
+		g.dial()
+		g.publish("q", "a/once", "a/always", "a/never")
+		var last *amqpjms.Tx
+		require.NoError(t, <-g.consumeTx(deadAfter(2), func(ctx context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+			assert.NoError(t, relay(ctx, tx, v))
+			assert.ErrorIs(t, relay(ctx, last, v), amqpjms.ErrNotSent)
+			first := last == nil
+			if last = tx; first || textIn(v) == "a/always" {
+				return fail()
+			}
+			return nil
+		}))
+		require.Equal(t, []string{"a/once", "a/never"}, g.queued("out"))
+		require.Equal(t, []string{"a/always"}, g.queued("dead"))
+		require.Empty(t, g.queued("q"))
+		require.Equal(t, amqptest.Transactions{MostOpen: 1, Committed: 3}, g.transactions())
+	})
+}
+
+func TestConsumeTxBadQueueFailsOnlyItsOwnMessage(t *testing.T) {
+	withTxRigs(t, badQueues(), func(t *testing.T, g *rig, bad badQueue) {
+		bad.install(g)
+		g.broker.Redeliver = func(m []byte, _ bool) []byte { t.Errorf("redelivered: %q", m); return m }
+		g.dialFar()
+		g.publish("q", "1", "2", "3!", "4", "5!", "6")
+		require.NoError(t, <-g.consumeTx(deadAfter(2), relay))
+		require.Equal(t, []string{"1", "2", "4", "6"}, g.queued("out"))
+		require.ElementsMatch(t, []string{"3!", "5!"}, g.queued("dead"))
+		require.ElementsMatch(t, []string{"1", "2", "3!", "3!", "4", "5!", "5!", "6"}, g.calls())
+		require.Contains(t, g.stored("dead")[0].ApplicationProperties["DeadLetterReason"], bad.says)
+	})
+}
+
+// The link ends while the outcomes of earlier messages are still due.
+func TestConsumeTxBlamesTheMessageThatEndsALink(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		ended := false
+		g.broker.Outcome = func(address string, m []byte) []byte {
+			switch {
+			case address != "out":
+			case bytes.HasSuffix(m, []byte("fatal")):
+				ended = true
+				go g.broker.Detach("out")
+				return amqptest.NoAnswer()
+			case bytes.HasSuffix(m, []byte("slow")) && !ended:
+				return amqptest.NoAnswer()
+			}
+			return amqptest.Accepted()
+		}
+		g.dialFar()
+		g.publish("q", "1", "2", "slow", "fatal")
+		require.NoError(t, <-g.consumeTx(deadAfter(1), relay))
+		require.Equal(t, []string{"fatal"}, g.queued("dead"))
+		require.Equal(t, []string{"1", "2", "slow"}, g.queued("out"))
+		require.Len(t, g.calls(), 4)
+	})
+}
+
+func TestConsumeTxRetriesOnlyTheDeadLetter(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		start := time.Now()
+		g.broker.Answer = func(a amqptest.Attach) amqptest.Answer {
+			return amqptest.Answer{Blocked: a.Address == "dead" && time.Since(start) < time.Minute}
+		}
+		g.dial()
+		g.publish("q", "x")
+		require.NoError(t, <-g.consumeTx(deadAfter(1), func(context.Context, *amqpjms.Tx, amqpjms.View) error { return io.EOF }))
+		require.Equal(t, []string{"x"}, g.calls())
+		require.Equal(t, []string{"x"}, g.queued("dead"))
+		require.Equal(t, "EOF", g.stored("dead")[0].ApplicationProperties["DeadLetterReason"])
+		require.Empty(t, g.queued("q"))
+	})
+}
+
+// refuseCommits refuses those with a text that ends with "poison", unless it is a dead letter.
+func refuseCommits(messages [][]byte) []byte {
+	for _, m := range messages {
+		if bytes.HasSuffix(m, []byte("poison")) && !bytes.Contains(m, []byte("DeadLetterReason")) {
+			return amqptest.RejectedWith("amqp:transaction:rollback")
+		}
+	}
+	return amqptest.Accepted()
+}
+
+func TestConsumeTxCountsRefusedCommitsAcrossAttaches(t *testing.T) {
+	withTxRigs(t, map[string]int{"1 attempt": 1, "3 attempts": 3}, func(t *testing.T, g *rig, attempts int) {
+		g.broker.Commit, g.broker.Redeliver = refuseCommits, counted
+		g.dialFar()
+		g.publish("q", "1", "2", "a/poison", "a/3", "b/poison", "4")
+		require.NoError(t, <-g.consumeTx(deadAfter(attempts), relay))
+		require.ElementsMatch(t, []string{"1", "2", "a/3", "4"}, g.queued("out"))
+		require.ElementsMatch(t, []string{"a/poison", "b/poison"}, g.queued("dead"))
+		require.Contains(t, g.stored("dead")[0].ApplicationProperties["DeadLetterReason"], "refused the commit")
+		require.InDelta(t, 2*attempts+1, g.transactions().RolledBack, 1, "each alone, and at most once with others")
+		require.Empty(t, g.queued("q"))
+	})
+}
+
+func TestConsumeTxHandlesARejectedMessageThatIsSentAgain(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		g.broker.Commit = refuseCommits
+		g.dial()
+		g.publish("q", "poison")
+		g.consumeTx(amqpjms.ConsumeOptions{Attempts: 2}, relay)
+		time.Sleep(time.Minute)
+		require.EqualValues(t, 1, g.consumer().GivenUp)
+		g.broker.Commit = nil
+		g.publish("q", "poison")
+		require.Equal(t, []string{"poison"}, g.queued("out"))
+	})
+}
+
+func TestConsumeTxAttachesAgainAfterACommitInDoubt(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		g.broker.Commit = func([][]byte) []byte { return amqptest.NoAnswer() }
+		g.dial()
+		g.publish("q", "a/1", "a/2")
+		ended := g.consumeTx(deadAfter(1), relay)
+		g.broker.Detach(amqptest.Coordinator) // the second commit is left to time out
+		require.NoError(t, <-ended)
+		require.Equal(t, []string{"a/1", "a/2"}, g.queued("out"))
+		require.Empty(t, slices.Concat(g.queued("q"), g.queued("dead")))
+		require.EqualValues(t, 2, g.Status().Unknown)
+	})
+}
+
+func TestConsumeTxNeverCommitsForALostLink(t *testing.T) {
+	withTxRigs(t, map[string]string{"before the declare": amqptest.Coordinator, "during the sends": "out", "before the discharge": ""}, func(t *testing.T, g *rig, waitsAt string) {
+		g.dial()
+		g.publish("q", "1")
+		ended := g.consumeTx(deadAfter(1), relay)
+		g.broker.TakeCredit(cmp.Or(waitsAt, "out"))
+		g.publish("q", "2")
+		if waitsAt == "" {
+			g.broker.TakeCredit(amqptest.Coordinator)
+			g.broker.Unblock("out")
+			require.Equal(t, 2, g.frames("disposition", ""))
+		}
+		g.broker.Detach("q")
+		g.broker.Unblock(cmp.Or(waitsAt, amqptest.Coordinator))
+		require.NoError(t, <-ended)
+		require.Equal(t, []string{"1", "2"}, g.queued("out"))
+		require.Equal(t, []string{"1", "2", "2"}, g.calls())
+		require.Empty(t, slices.Concat(g.queued("q"), g.queued("dead")))
+	})
+}
+
+func TestConsumeTxRepliesDespiteABadRequester(t *testing.T) {
+	type row struct {
+		badQueue
+		out, dead []string
+	}
+	withTxRigs(t, map[string]row{
+		"gone at the attach":   {badQueues()["missing"], []string{"bad", "good"}, nil},
+		"gone at the transfer": {badQueue{outcome: amqptest.RejectedWith("amqp:resource-deleted")}, []string{"bad", "good"}, nil},
+		"stuck":                {badQueues()["blocked"], []string{"good"}, []string{"bad"}},
+		"silent":               {badQueues()["silent"], []string{"good"}, []string{"bad"}},
+		"full":                 {badQueues()["full"], []string{"good"}, []string{"bad"}},
+	}, func(t *testing.T, g *rig, row row) {
+		row.install(g)
+		g.dialFar()
+		for _, requester := range []string{"bad", "good"} {
+			g.broker.Publish("q", must(requestFrom(requester).MarshalBinary()))
+		}
+		require.NoError(t, <-g.consumeTx(deadAfter(0), func(ctx context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+			return errors.Join(tx.Reply(v, amqpjms.NewText("re")), relay(ctx, tx, v))
+		}))
+		require.Equal(t, "ID:1", g.stored("good")[0].Properties.CorrelationID)
+		require.Equal(t, row.out, g.queued("out"))
+		require.Equal(t, row.dead, g.queued("dead"))
+		require.Equal(t, row.dead == nil, strings.Contains(g.logs.String(), "the requester has left"))
+	})
+}
+
+func TestConsumeTxRefusesWhatItCannotAccept(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		g.answer("q", amqptest.Answer{PreSettles: true})
+		g.dial()
+		q := amqpjms.Queue.Named("q")
+		require.ErrorContains(t, g.ConsumeTx(t.Context(), amqpjms.Consumer{Destination: q, Browse: true}, nil, relay), "Consumer.Browse")
+		require.ErrorContains(t, g.ConsumeTx(t.Context(), amqpjms.Consumer{Destination: q, PreSettled: true}, nil, relay), "Consumer.PreSettled")
+		require.ErrorContains(t, g.ConsumeTx(t.Context(), fromQueue("q"), nil, nil), "handler")
+		require.Zero(t, g.frames("attach", ""))
+
+		texts := numbered("", 30)
+		g.publish("q", texts...)
+		require.ErrorIs(t, <-g.consumeTx(amqpjms.ConsumeOptions{Held: 5}, relay), amqpjms.ErrUnsupported)
+		require.Equal(t, texts, slices.Concat(g.queued("out"), g.queued("q")), "what came pre-settled is not lost")
+	})
+}
+
+func TestConsumeTxEndsByItself(t *testing.T) {
+	type row struct {
+		options amqpjms.ConsumeOptions
+		want    int
+	}
+	second := func(o *amqp.ReceiverOptions) { o.SettlementMode = amqp.ReceiverSettleModeSecond.Ptr() }
+	withTxRigs(t, map[string]row{
+		"Limit":              {amqpjms.ConsumeOptions{Limit: 7}, 7},
+		"UntilEmpty":         {amqpjms.ConsumeOptions{UntilEmpty: true}, 20},
+		"settle mode second": {amqpjms.ConsumeOptions{Limit: 7, Link: second}, 7},
+	}, func(t *testing.T, g *rig, row row) {
+		g.dialFar()
+		texts := numbered("", 20)
+		g.publish("q", texts...)
+		require.NoError(t, <-g.consumeTx(row.options, relay))
+		require.Equal(t, texts[:row.want], g.queued("out"))
+		require.ElementsMatch(t, texts[row.want:], g.queued("q"))
+	})
+}
+
+func TestConsumeTxStopsWithinGrace(t *testing.T) {
+	type row struct {
+		grace time.Duration
+		err   error
+		in    string
+	}
+	withTxRigs(t, map[string]row{
+		"commits in time": {3 * time.Second, nil, "out"},
+		"too late":        {time.Second, amqpjms.ErrGraceOverrun, "q"},
+	}, func(t *testing.T, g *rig, row row) {
+		g.answer("out", amqptest.Answer{Blocked: true})
+		g.dial()
+		texts := []string{"1", "a/2", "3"}
+		g.publish("q", texts...)
+		time.AfterFunc(3*time.Second, func() { g.broker.Unblock("out") })
+		require.ErrorIs(t, g.ConsumeTx(g.within(time.Second), fromQueue("q"), &amqpjms.ConsumeOptions{Held: 3, Grace: row.grace}, relay), row.err)
+		time.Sleep(time.Minute)
+		require.Equal(t, texts, g.queued(row.in))
+		require.Equal(t, texts, slices.Concat(g.queued("out"), g.queued("q")))
+	})
+}
