@@ -29,6 +29,15 @@ type flood struct {
 	errs   [32]error
 }
 
+const floodLatency = 25 * time.Millisecond
+
+// distantService returns a service with latency, so that a flood has transfers in flight when the
+// broker takes back its credit or window. Only then do go-amqp's counters wrap.
+func (c *client) distantService(t *testing.T) service {
+	proxy := startSlowProxy(t, c.hostPort, floodLatency, withoutTaps)
+	return dialService(t, c.broker.urlAt("amqp", proxy.hostPort), amqpjms.ClientOptions{})
+}
+
 func (s service) flood(t *testing.T, to node, size int, pause time.Duration) *flood {
 	ctx, cancel := context.WithCancel(t.Context())
 	f, m := &flood{cancel: cancel}, amqpjms.NewText(strings.Repeat("x", size))
@@ -38,6 +47,7 @@ func (s service) flood(t *testing.T, to node, size int, pause time.Duration) *fl
 	}
 	for i := range f.errs {
 		f.done.Go(func() {
+			time.Sleep(time.Duration(i) * 2 * floodLatency / time.Duration(len(f.errs))) // spread them over a round trip
 			for ; f.errs[i] == nil; time.Sleep(pause) {
 				if _, f.errs[i] = s.Send(ctx, to.producer(), m); f.errs[i] == nil {
 					f.sent.Add(1)
@@ -81,7 +91,7 @@ func (f *flood) stop(t *testing.T) {
 // Broker-J takes back the credit of a queue that has 100 KB.
 func TestClientWaitsForFullQueue(t *testing.T) {
 	on(t, func(t *testing.T, s *site) {
-		c, q := s.service(t), s.queue(t, "block."+s.name)
+		c, q := s.distantService(t), s.queue(t, "block."+s.name)
 		f := c.flood(t, q, 1000, 0)
 		f.awaitMore(t, 50)
 		sent := f.awaitStandstill(t, 500)
@@ -100,7 +110,7 @@ func TestClientWaitsForFullQueue(t *testing.T) {
 func TestClientWaitsForMemoryAlarm(t *testing.T) {
 	server, rabbitmqctl := controlledRabbitMQ(t)
 	admin := installedRabbitMQ().dial(t, server.hostPort)
-	c := admin.service(t)
+	c := admin.distantService(t)
 	floods := []*flood{c.flood(t, admin.queue(t, "small"), 1000, 0), c.flood(t, admin.queue(t, "several-frames"), 140_000, 200*time.Millisecond)}
 	for _, f := range floods {
 		f.awaitMore(t, 0)
