@@ -3,6 +3,7 @@
 package interop
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -26,6 +27,12 @@ func (n serial) failsAlways() bool      { return n%107 == 4 }
 
 // text returns the body of the message, which can be found in the bytes of a connection.
 func (n serial) text() string { return fmt.Sprintf("<serial %07d>", n) }
+
+func (n serial) inGroup(group string) *amqpjms.Message {
+	m := amqpjms.NewText(n.text())
+	m.GroupID = amqpjms.Some(group)
+	return m
+}
 
 var serialText = regexp.MustCompile(`<serial (\d{7})>`)
 
@@ -51,20 +58,34 @@ func serialOf(v amqpjms.View) (n serial, err error) {
 	return n, err
 }
 
+func serialsOf(views []amqpjms.View) (ns []serial, err error) {
+	ns = make([]serial, len(views))
+	for i, v := range views {
+		if ns[i], err = serialOf(v); err != nil {
+			return nil, err
+		}
+	}
+	return ns, nil
+}
+
 // A book records what becomes of each message, and which guarantees were broken.
 type book struct {
 	mu       sync.Mutex // guards the book and its inboxes
 	entries  []bookEntry
 	groups   map[int][]serial // those that were confirmed, in order
 	groupOf  func(serial) int
+	departed int                 // transfers so far
 	newest   serial              // the highest that was handled
 	progress int                 // grows whenever a message first reaches a stage
 	broken   map[string][]serial // by what went wrong
 }
 
 type bookEntry struct {
-	confirmed, unknown, notSent bool // the result of Send
+	confirmed, unknown, notSent bool       // the result of Send
+	stamped, received           amqpjms.ID // its id, by the sender's Stamp and by the handler's View
+	follows                     *bookEntry // the message before it in a call of SendAll
 
+	departure int    // its place among all transfers
 	transfers int    // seen on the way to the broker
 	arrivedIn *inbox // the last one
 	early     bool   // the broker delivered it ahead of an unfinished message of its group
@@ -81,7 +102,7 @@ func (e bookEntry) missing() bool  { return e.confirmed && e.handled == 0 && e.d
 // the broker's order: a handler that departs from it is the Client's fault.
 type inbox struct {
 	waiting  map[int][]serial
-	attempts map[serial]int
+	attempts map[serial]int // in which it failed alone
 }
 
 func newInbox() *inbox { return &inbox{waiting: map[int][]serial{}, attempts: map[serial]int{}} }
@@ -103,10 +124,34 @@ func (b *book) forbid(happened bool, what string, n serial) {
 	}
 }
 
+// transferred records a message on its way to the broker.
+func (b *book) transferred(n serial) {
+	b.departed++
+	b.entries[n].departure = b.departed
+	b.entries[n].transfers++
+}
+
+// sentAll records the results of SendAll to a broker that refuses nothing.
+func (b *book) sentAll(ns []serial, results []amqpjms.SendResult, err error) {
+	all, none := true, true
+	for i, n := range ns {
+		b.sent(n, results[i].Stamp, results[i].Err)
+		e := &b.entries[n]
+		all, none = all && e.confirmed, none && e.notSent
+		if i > 0 {
+			e.follows = &b.entries[ns[i-1]]
+			b.forbid(e.follows.notSent && !e.notSent, "SendAll went on after a message that was not sent", n)
+		}
+	}
+	agrees := (err == nil) == all && errors.Is(err, amqpjms.ErrNotSent) == none && errors.Is(err, amqpjms.ErrOutcomeUnknown) == (!all && !none)
+	b.forbid(!agrees, "SendAll's error contradicts its results", ns[0])
+}
+
 // sent records the result of Send.
-func (b *book) sent(n serial, err error) {
+func (b *book) sent(n serial, stamp amqpjms.Stamp, err error) {
 	b.progress++
 	e := &b.entries[n]
+	e.stamped = stamp.MessageID
 	e.confirmed, e.unknown, e.notSent = err == nil, errors.Is(err, amqpjms.ErrOutcomeUnknown), errors.Is(err, amqpjms.ErrNotSent)
 	b.forbid(err != nil && e.unknown == e.notSent, "Send's error matches both or neither of ErrNotSent and ErrOutcomeUnknown", n)
 	if group := b.groupOf(n); e.confirmed {
@@ -128,13 +173,42 @@ func (b *book) arrived(in *inbox, n serial) {
 
 var errLedgerPanic = errors.New("the handler panics")
 
-// called records a call of a handler, and returns its result.
-func (b *book) called(in *inbox, n serial) (err error) {
-	e, group := &b.entries[n], b.groupOf(n)
-	waiting := in.waiting[group]
-	inTurn := len(waiting) > 0 && waiting[0] == n
-	b.forbid(!inTurn, "the Client left the order in which a group arrived", n)
-	in.attempts[n]++
+// called records a call of a handler, and returns its result. A batch fails if one of its messages does.
+func (b *book) called(in *inbox, batch ...serial) (err error) {
+	taken := map[int]int{} // by group
+	for _, n := range batch {
+		group := b.groupOf(n)
+		waiting := in.waiting[group][taken[group]:]
+		inTurn := len(waiting) > 0 && waiting[0] == n
+		if b.forbid(!inTurn, "the Client left the order in which a group arrived", n); inTurn {
+			taken[group]++
+		}
+		err = cmp.Or(err, b.attempt(n))
+	}
+	switch first := batch[0]; {
+	case err == nil:
+		for _, n := range batch {
+			b.entries[n].handled++
+			b.newest = max(b.newest, n)
+		}
+	case len(batch) > 1:
+		return err
+	default:
+		if in.attempts[first]++; in.attempts[first] < ledgerAttempts && !errors.Is(err, amqpjms.ErrPermanent) {
+			return err
+		}
+		b.entries[first].givenUp = true
+	}
+	delete(in.attempts, batch[0])
+	for group, count := range taken {
+		in.waiting[group] = in.waiting[group][count:]
+	}
+	return err
+}
+
+// attempt counts a call for one message, and returns that message's result.
+func (b *book) attempt(n serial) error {
+	e := &b.entries[n]
 	if e.calls++; e.calls == 1 {
 		b.progress++
 	}
@@ -142,20 +216,12 @@ func (b *book) called(in *inbox, n serial) (err error) {
 	switch {
 	case n.panicsOnce() && e.calls == 1:
 		return errLedgerPanic
-	case n.failsOnce() && e.calls == 1, n.failsAlways() && in.attempts[n] < ledgerAttempts:
+	case n.failsOnce() && e.calls == 1, n.failsAlways():
 		return failure
-	case n.failsAlways():
-		e.givenUp, err = true, failure
 	case n.failsPermanently():
-		e.givenUp, err = true, amqpjms.Permanent(failure)
-	default:
-		e.handled++
-		b.newest = max(b.newest, n)
+		return amqpjms.Permanent(failure)
 	}
-	if delete(in.attempts, n); inTurn {
-		in.waiting[group] = waiting[1:]
-	}
-	return err
+	return nil
 }
 
 // died records a message of the dead-letter queue.
@@ -174,8 +240,9 @@ func (b *book) count(match func(bookEntry) bool) (n int) {
 	return n
 }
 
-// audit fails the test for each broken guarantee, and logs the totals.
-func (b *book) audit(t *testing.T) {
+// check fails the test for each guarantee that was broken.
+func (b *book) check(t *testing.T) {
+	t.Helper()
 	for i, e := range b.entries {
 		n := serial(i)
 		b.forbid(e.missing() && e.arrivedIn == nil, "confirmed, but never delivered", n)
@@ -183,11 +250,21 @@ func (b *book) audit(t *testing.T) {
 		b.forbid(e.notSent && e.transfers > 0, "reported as not sent, but transferred", n)
 		b.forbid(e.confirmed && e.transfers == 0, "confirmed, but never transferred", n)
 		b.forbid(e.transfers > 1, "transferred more than once", n)
+		if before := e.follows; before != nil && e.transfers > 0 {
+			b.forbid(before.transfers == 0 || before.departure > e.departure, "SendAll left the order of its messages", n)
+		}
+		b.forbid(e.calls > 0 && e.received != e.stamped, "delivered with another id than its Stamp has", n)
 		b.forbid(e.dead > 0 && !e.givenUp, "in the dead-letter queue with attempts left", n)
 	}
 	for what, serials := range b.broken {
 		t.Errorf("%s: %d in all, beginning with %v", what, len(serials), serials[:min(10, len(serials))])
 	}
+}
+
+// audit checks the book of a whole run, and logs its totals.
+func (b *book) audit(t *testing.T) {
+	t.Helper()
+	b.check(t)
 	totals := fmt.Sprintf("%d messages in %d groups", len(b.entries), len(b.groups))
 	for _, total := range []struct {
 		name   string
@@ -225,7 +302,7 @@ func TestBookTellsWhoReordered(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			b, in := newBook(8, func(serial) int { return 0 }), newInbox()
 			for n := serial(5); n < 8; n++ {
-				b.sent(n, nil)
+				b.sent(n, amqpjms.Stamp{}, nil)
 			}
 			scan := scanSerials(func(n serial) { b.arrived(in, n) })
 			for _, n := range tt.arrived {

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -26,11 +27,16 @@ import (
 // TestLedger sends and consumes persistent messages with Clients while connections, brokers, handlers
 // and consumers fail, and accounts for every message.
 func TestLedger(t *testing.T) {
+	t.Run("single", func(t *testing.T) { testLedger(t, startLedger) })
+	t.Run("batches", func(t *testing.T) { testLedger(t, startBatchLedger) })
+}
+
+func testLedger(t *testing.T, start func(t *testing.T, c cluster, queueType string, messages, groups int) *ledgerRun) {
 	forbidLeftGoroutines(t)
 	run := func(name string, b broker, queueType string) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := startLedger(t, cluster{broker: b, servers: []*server{b.own(t)}}, queueType, testsize.Pick(4000, 100_000), testsize.Pick(100, 1000))
+			r := start(t, cluster{broker: b, servers: []*server{b.own(t)}}, queueType, testsize.Pick(4000, 100_000), testsize.Pick(100, 1000))
 			defer r.with(func() { r.audit(t) })
 			others := []ledgerFault{r.silence, r.killConsumer, r.restartBroker, r.replaceConsumer, r.restartBroker}
 			var faults []ledgerFault
@@ -51,9 +57,10 @@ func TestLedger(t *testing.T) {
 }
 
 const (
-	ledgerSenders = 50 // goroutines
-	ledgerBurst   = 4  // consecutive messages are in one group, so that a consumer holds several of it
-	ledgerStall   = time.Minute
+	ledgerSenders  = 50 // goroutines
+	ledgerOutboxes = 4  // goroutines, with SendAll
+	ledgerBurst    = 4  // consecutive messages are in one group, so that a consumer holds several of it
+	ledgerStall    = time.Minute
 )
 
 // A ledgerRun is TestLedger on one queue.
@@ -65,15 +72,31 @@ type ledgerRun struct {
 	queue, dead node
 	declared    time.Time
 	log         *slog.Logger
+	batches     bool // use SendAll and ConsumeBatches
 
-	producer ledgerClient
-	consumer *ledgerConsumer
-	replicas []*ledgerConsumer // at other servers
-	senders  sync.WaitGroup
-	sends    atomic.Int64 // that have returned
+	producer  ledgerClient
+	consumer  *ledgerConsumer
+	replicas  []*ledgerConsumer // at other servers
+	senders   sync.WaitGroup
+	sends     atomic.Int64 // messages that have a result
+	sendCalls atomic.Int64
 }
 
 func startLedger(t *testing.T, c cluster, queueType string, messages, groups int) *ledgerRun {
+	r := newLedgerRun(t, c, queueType, messages, groups)
+	r.startConsumer()
+	return r
+}
+
+func startBatchLedger(t *testing.T, c cluster, queueType string, messages, groups int) *ledgerRun {
+	r := newLedgerRun(t, c, queueType, messages, groups)
+	r.batches = true
+	r.startConsumer()
+	return r
+}
+
+// newLedgerRun declares the queues and connects the producer.
+func newLedgerRun(t *testing.T, c cluster, queueType string, messages, groups int) *ledgerRun {
 	r := &ledgerRun{t: t, cluster: c, server: c.servers[0]}
 	r.book = newBook(messages, func(n serial) int { return int(n) / ledgerBurst % groups })
 	s := &site{client: c.dial(t, r.server.hostPort), name: "ledger"}
@@ -91,9 +114,8 @@ func startLedger(t *testing.T, c cluster, queueType string, messages, groups int
 		}
 	})
 	r.producer = r.dial("producer", func() proxyTaps {
-		return proxyTaps{toBroker: scanSerials(func(n serial) { r.with(func() { r.entries[n].transfers++ }) })}
+		return proxyTaps{toBroker: scanSerials(func(n serial) { r.with(func() { r.transferred(n) }) })}
 	})
-	r.startConsumer()
 	return r
 }
 
@@ -184,12 +206,12 @@ func (r *ledgerRun) await(what string, condition func() bool) {
 	r.t.Fatalf("no progress for %v while waiting for %s", ledgerStall, what)
 }
 
-// sendThrough sends all messages in batches. Every other batch meets a fault, and the next one shows
+// sendThrough sends all messages in rounds. Every other round meets a fault, and the next one shows
 // that both Clients have recovered.
 func (r *ledgerRun) sendThrough(faults []ledgerFault) {
-	batches := 2*len(faults) + 1
-	for i := range batches {
-		from, to := serial(i*len(r.entries)/batches), serial((i+1)*len(r.entries)/batches)
+	rounds := 2*len(faults) + 1
+	for i := range rounds {
+		from, to := serial(i*len(r.entries)/rounds), serial((i+1)*len(r.entries)/rounds)
 		sentUpTo := func(n serial) { r.await("Send", func() bool { return r.sends.Load() >= int64(n) }) }
 		traffic := func() {
 			r.startSending(from, to)
@@ -205,36 +227,63 @@ func (r *ledgerRun) sendThrough(faults []ledgerFault) {
 	}
 }
 
-// startSending sends a batch in the background. One goroutine sends all messages of a group.
+// startSending sends a round in the background. One goroutine sends all messages of a group.
 func (r *ledgerRun) startSending(from, to serial) {
-	for sender := range ledgerSenders {
-		r.senders.Go(func() {
-			for n := from; n < to; n++ {
-				if r.groupOf(n)%ledgerSenders == sender {
-					r.send(n)
-				}
-			}
-		})
+	senders, send := ledgerSenders, r.sendEach
+	if r.batches {
+		senders, send = ledgerOutboxes, r.sendInBatches
+	}
+	shares := make([][]serial, senders)
+	for n := from; n < to; n++ {
+		sender := r.groupOf(n) % senders
+		shares[sender] = append(shares[sender], n)
+	}
+	for _, share := range shares {
+		r.senders.Go(func() { send(share) })
 	}
 }
 
-func (r *ledgerRun) send(n serial) {
-	defer r.sends.Add(1)
-	ctx := r.t.Context()
-	if n%47 == 0 { // cancelled before, during or after the transfer
-		var cancel func()
-		ctx, cancel = context.WithTimeout(ctx, [...]time.Duration{0, 20, 100, 500, 5000}[n%5]*time.Microsecond)
-		defer cancel()
+func (r *ledgerRun) sendEach(ns []serial) {
+	for _, n := range ns {
+		ctx, cancel := r.sendContext(47)
+		stamp, err := r.producer.Send(ctx, r.queue.producer(), r.message(n))
+		r.with(func() { r.sent(n, stamp, err) })
+		r.forbidGivingUp(ctx, n, err)
+		cancel()
+		r.sends.Add(1)
 	}
-	m := amqpjms.NewText(n.text())
-	m.GroupID = amqpjms.Some(strconv.Itoa(r.groupOf(n)))
-	_, err := r.producer.Send(ctx, amqpjms.Producer{Destination: r.queue.destination}, m)
-	r.with(func() {
-		r.sent(n, err)
-		if errors.Is(err, amqpjms.ErrNotSent) {
-			r.forbid(ctx.Err() == nil, "Send gave up before its context ended: "+err.Error(), n)
+}
+
+func (r *ledgerRun) sendInBatches(ns []serial) {
+	for batch := range slices.Chunk(ns, testsize.Pick(15, 150)) {
+		var ms []*amqpjms.Message
+		for _, n := range batch {
+			ms = append(ms, r.message(n))
 		}
-	})
+		ctx, cancel := r.sendContext(7)
+		results, err := r.producer.SendAll(ctx, r.queue.producer(), ms)
+		r.with(func() { r.sentAll(batch, results, err) })
+		r.forbidGivingUp(ctx, batch[0], err)
+		cancel()
+		r.sends.Add(int64(len(batch)))
+	}
+}
+
+// sendContext returns the context of a call. One in so many ends before, during or after the transfer.
+func (r *ledgerRun) sendContext(oneIn int64) (context.Context, func()) {
+	call := r.sendCalls.Add(1)
+	if call%oneIn != 0 {
+		return r.t.Context(), func() {}
+	}
+	return context.WithTimeout(r.t.Context(), [...]time.Duration{0, 20, 100, 500, 5000}[call%5]*time.Microsecond)
+}
+
+func (r *ledgerRun) message(n serial) *amqpjms.Message { return n.inGroup(strconv.Itoa(r.groupOf(n))) }
+
+func (r *ledgerRun) forbidGivingUp(ctx context.Context, n serial, err error) {
+	if errors.Is(err, amqpjms.ErrNotSent) {
+		r.with(func() { r.forbid(ctx.Err() == nil, "a send gave up before its context ended: "+err.Error(), n) })
+	}
 }
 
 // finish reads the dead letters without a Client, waits until no message is missing, and closes.
@@ -264,7 +313,7 @@ func (r *ledgerRun) finish() {
 	}
 }
 
-// A ledgerFault breaks something. It calls traffic, which starts a batch and returns halfway through.
+// A ledgerFault breaks something. It calls traffic, which starts a round and returns halfway through.
 type ledgerFault func(traffic func())
 
 func (r *ledgerRun) cut(traffic func()) {
@@ -338,10 +387,17 @@ func (r *ledgerRun) startConsumer() {
 	r.t.Cleanup(consuming.Wait)
 	c.ledgerClient = r.dial("consumer", c.tap)
 	consuming.Go(func() {
-		err := c.Consume(context.Background(), amqpjms.Consumer{Destination: r.queue.destination}, &amqpjms.ConsumeOptions{
+		ctx, o := context.Background(), &amqpjms.ConsumeOptions{
 			Handlers: 16, Attempts: ledgerAttempts, DeadLetter: r.dead.destination, Attached: c.attached,
 			Backoff: func(int) time.Duration { return 10 * time.Millisecond },
-		}, c.handle)
+		}
+		var err error
+		if r.batches {
+			o.Handlers, o.Batch, o.BatchWait = 8, 25, 20*time.Millisecond
+			err = c.ConsumeBatches(ctx, r.queue.consumer(), o, c.handle)
+		} else {
+			err = c.Consume(ctx, r.queue.consumer(), o, func(ctx context.Context, v amqpjms.View) error { return c.handle(ctx, []amqpjms.View{v}) })
+		}
 		if !c.dying.Load() {
 			assert.NoError(r.t, err, "Consume")
 		}
@@ -368,23 +424,31 @@ func (c *ledgerConsumer) attached() {
 	})
 }
 
-func (c *ledgerConsumer) handle(ctx context.Context, v amqpjms.View) error {
+func (c *ledgerConsumer) handle(ctx context.Context, views []amqpjms.View) error {
 	if c.dying.Load() {
 		c.interrupted.Store(true)
 		<-ctx.Done()
 		return ctx.Err()
 	}
-	n, err := serialOf(v)
+	batch, err := serialsOf(views)
 	if err != nil {
-		return err // and the message will be missing
+		return err // and the messages will be missing
 	}
-	b := c.book
-	_, overlaps := c.busy.LoadOrStore(b.groupOf(n), nil)
-	defer c.busy.Delete(b.groupOf(n))
-	time.Sleep(time.Duration(n%3) * time.Millisecond)
+	b, overlaps := c.book, map[int]bool{} // by group
+	for _, n := range batch {
+		group := b.groupOf(n)
+		if _, seen := overlaps[group]; !seen {
+			_, overlaps[group] = c.busy.LoadOrStore(group, nil)
+			defer c.busy.Delete(group)
+		}
+	}
+	time.Sleep(time.Duration(batch[0]%3) * time.Millisecond)
 	b.with(func() {
-		b.forbid(overlaps, "handled at the same time as another message of its group", n)
-		err = b.called(c.inbox, n)
+		for i, n := range batch {
+			b.forbid(overlaps[b.groupOf(n)], "its group was in two handlers at once", n)
+			b.entries[n].received, _ = views[i].MessageID() // the audit finds a missing one
+		}
+		err = b.called(c.inbox, batch...)
 	})
 	if err == errLedgerPanic {
 		panic(err)
