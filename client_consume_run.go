@@ -146,7 +146,11 @@ func (s *consumption) failed(ctx context.Context, part []*work, err error) decis
 		log.ErrorContext(ctx, "amqpjms: cannot move a message to the dead-letter queue, will retry", "reason", summary(d.err), "error", err)
 		return tryAgain()
 	}
-	log.ErrorContext(ctx, "amqpjms: message given up and moved to the dead-letter queue", "error", d.err)
+	if s.transacted {
+		log.ErrorContext(ctx, "amqpjms: message given up, the next commit moves it to the dead-letter queue", "error", d.err)
+	} else {
+		log.ErrorContext(ctx, "amqpjms: message given up and moved to the dead-letter queue", "error", d.err)
+	}
 	return settleAs(Accepted)
 }
 

@@ -910,3 +910,31 @@ func ExampleWorkers() {
 		log.Print(err)
 	}
 }
+
+// Each order becomes exactly one invoice and one shipment, or else a dead letter.
+func ExampleClient_ConsumeTx() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	orders := amqpjms.Consumer{Destination: amqpjms.Queue.Named("orders")}
+	invoices := amqpjms.Producer{Destination: amqpjms.Queue.Named("invoices")}
+	shipments := amqpjms.Producer{Destination: amqpjms.Queue.Named("shipments")}
+	options := &amqpjms.ConsumeOptions{Handlers: 8, DeadLetter: amqpjms.Queue.Named("orders.dead")}
+	err = client.ConsumeTx(ctx, orders, options, func(_ context.Context, tx *amqpjms.Tx, order amqpjms.View) error {
+		text, err := order.Text()
+		if err != nil {
+			return amqpjms.Permanent(err)
+		}
+		if _, err := tx.Send(invoices, amqpjms.NewText("invoice for "+text.Or(""))); err != nil {
+			return err
+		}
+		_, err = tx.Send(shipments, amqpjms.NewText("ship "+text.Or("")))
+		return err
+	})
+	if err := errors.Join(err, client.Close(context.Background())); err != nil {
+		log.Fatal(err)
+	}
+}

@@ -49,7 +49,7 @@ func (r *workRun) issueCredit() error {
 		return nil
 	}
 	load := r.load()
-	r.full = load.Idle && r.held >= r.window.Limit(load)
+	r.full = load.Idle && r.committing == 0 && r.held >= r.window.Limit(load)
 	size := min(r.window.Size(load)-r.paced, r.tally.left()) + r.paced
 	if room := size - r.held - r.credit; room > 0 && room >= min(r.credit, max(size/8, minCredit)) {
 		r.credit, r.flowed = r.credit+room, time.Now()

@@ -84,7 +84,7 @@ func (q *Queue) Publish(encoded []byte, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	expires, err := q.raw.Expiration(now) // only on arrival, or a ttl would start again
+	expires, err := amqpjms.Consumer{}.ViewRaw(&q.raw, now).Expiration() // only on arrival, or a ttl would start again
 	if err != nil {
 		return err
 	}
