@@ -104,7 +104,8 @@ func TestBatchGivesUpOnlyItsBadMessage(t *testing.T) {
 				c.sendAll(t, q, ms)
 				var handled []serial
 				var sizes []int
-				require.NoError(t, c.ConsumeBatches(patiently(t), q.consumer(), &amqpjms.ConsumeOptions{
+				// ActiveMQ Classic can take 30 s to fill the batch.
+				require.NoError(t, c.ConsumeBatches(limitedTo(t, 2*time.Minute), q.consumer(), &amqpjms.ConsumeOptions{
 					Handlers: 4, Batch: size, BatchWait: time.Hour, Limit: size, Attempts: 2, DeadLetter: dead.destination,
 					Backoff: func(int) time.Duration { return time.Millisecond },
 				}, func(_ context.Context, views []amqpjms.View) error {
