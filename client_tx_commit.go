@@ -101,7 +101,7 @@ func (c *committer) try(ctx context.Context, units []*txUnit, singly bool) (fail
 		}
 	}
 	if err == nil && len(failed) == 0 {
-		if c.accept != nil {
+		if err = l.awaitCredit(ctx); err == nil && c.accept != nil {
 			err = c.accept(ctx, l.id, units)
 		}
 		if err == nil {
@@ -326,6 +326,13 @@ func (l *lane) declare(ctx context.Context) error {
 		s.link.Enlist(l.id)
 	}
 	return nil
+}
+
+// awaitCredit waits until a commit can leave at once. If the commit itself waited, the consumer's link
+// could be lost after the last look at it.
+func (l *lane) awaitCredit(ctx context.Context) error {
+	defer l.conn.expectAnswer("flow")()
+	return l.coordinator.link.AwaitRoom(ctx)
 }
 
 func (l *lane) commit(ctx context.Context) error {

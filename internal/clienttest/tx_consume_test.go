@@ -29,6 +29,7 @@ func TestConsumeTxCommitsFinishedWorkTogether(t *testing.T) {
 		require.Empty(t, g.queued("q"))
 		require.Equal(t, 1, g.transactions().MostOpen)
 		require.Less(t, g.transactions().Committed, len(texts)/5)
+		require.NotContains(t, g.logs.String(), "stalled")
 	})
 }
 
@@ -189,7 +190,7 @@ func TestConsumeTxNeverCommitsForALostLink(t *testing.T) {
 		if waitsAt == "" {
 			g.broker.TakeCredit(amqptest.Coordinator)
 			g.broker.Unblock("out")
-			require.Equal(t, 2, g.frames("disposition", ""))
+			require.Equal(t, 1, g.frames("disposition", ""), "no acceptance while the commit would wait")
 		}
 		g.broker.Detach("q")
 		g.broker.Unblock(cmp.Or(waitsAt, amqptest.Coordinator))
