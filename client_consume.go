@@ -211,14 +211,18 @@ func (o *ConsumeOptions) workers(from Consumer) *Workers {
 // window returns the window of a consumer. It adapts only where held messages can return to a queue.
 func (o *ConsumeOptions) window(from Consumer) *window.Window {
 	w := o.workers(from)
-	if o.Held != 0 || from.Browse || from.PreSettled || from.Destination.Kind.IsTopic() && from.Subscription == "" && !isFQQN(from.Destination) {
+	if o.Held != 0 || from.Browse || from.PreSettled || from.endsWithLink() {
 		return window.Fixed(w.Held)
 	}
 	return window.New(w.Handlers*o.Batch, w.Held)
 }
 
-// isFQQN reports whether a destination names one of Artemis's queues, which outlasts its consumers.
-func isFQQN(d Destination) bool { return strings.Contains(cmp.Or(d.Address, d.Name), "::") }
+// endsWithLink reports whether the consumer's messages are dropped when its link ends. ADDRESS::QUEUE
+// names one of Artemis's queues, which stays.
+func (c *Consumer) endsWithLink() bool {
+	d := c.Destination
+	return d.Kind.IsTopic() && c.Subscription == "" && !strings.Contains(cmp.Or(d.Address, d.Name), "::")
+}
 
 func (o *ConsumeOptions) check(from Consumer) error {
 	refuse := func(why string) error {

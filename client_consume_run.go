@@ -65,6 +65,7 @@ func (s *consumption) run(ctx context.Context, link workSource, h handler) (done
 	})
 	r := newWorkRun(s.workers, s, link, s.window, s.options.Batch)
 	r.givesUp, r.batchWait, r.tally = true, s.options.BatchWait, &s.monitor.workTally
+	r.acceptRange = s.link.Accept
 	r.handle = func(ctx context.Context, part []*work) (Outcome, error) { return Accepted, h.call(ctx, s.conn, part) }
 	if s.transacted {
 		r.commit, r.recall, r.seed = newCommitQueue(s, r, h.refusals).add, h.refusals.recall, h.refusals.seed

@@ -17,7 +17,8 @@
 //
 // A service starts with [Dial]. Its [Client] sends, requests, replies and consumes at least once, and
 // reconnects by itself; see docs/services.md. [Client.SendAll] and [Client.ConsumeBatches] work on many
-// messages at once, and [Client.Status] serves health checks. The rest of the package works without it.
+// messages at once, [Client.Transact] and [Client.ConsumeTx] run transactions, and [Client.Status] serves
+// health checks. The rest of the package works without it.
 //
 // The manual is in the directory docs. docs/messages.md says where each JMS field is in an AMQP
 // message, and docs/deviations.md where this package differs from Qpid JMS and the brokers.

@@ -31,6 +31,7 @@ type workFlow struct {
 	credit                               int       // unused credit of the link
 	handling, committing, failing, paced int       // of the held messages; failing ones have failed more than once
 	progressed                           time.Time // when a message was last settled, or none was held
+	taken                                uint32    // messages so far
 	flowed                               time.Time // when credit was last issued or used
 	draining                             bool      // issue no more credit
 	widening                             *time.Timer
@@ -81,6 +82,8 @@ func (r *workRun) arrived(w *work) {
 	if r.flowed = w.arrived; r.held == 0 {
 		r.progressed = w.arrived
 	}
+	w.index = r.taken
+	r.taken++
 	w.overtakes = r.load().Waiting() > 0 && (w.key.IsZero() || r.queue.groups.Owner(w.key) == nil)
 	r.credit, r.held, r.bytes = r.credit-1, r.held+1, r.bytes+w.size
 	r.window.Arrived(window.Arrival{Bytes: w.size, Delivery: w.count, Grouped: !w.key.IsZero()})

@@ -41,7 +41,6 @@ const errUnconfirmed = reason("the source may not be empty")
 type emptyWatch struct {
 	link *transport.Link
 
-	taken       uint32 // messages so far
 	held        map[*work]identity
 	lastSettled identity
 	lastNew     time.Time // when a message last arrived that had not been given up before
@@ -78,7 +77,7 @@ func (e *emptyWatch) settled(w *work) {
 // watchArrival notes a message that has joined the queue. r.mu is held.
 func (r *workRun) watchArrival(w *work) {
 	e, who := r.empty, identify(w)
-	e.taken, e.held[w], e.dry, e.confirmed = e.taken+1, who, false, time.Time{}
+	e.held[w], e.dry, e.confirmed = who, false, time.Time{}
 	if !e.sent || r.credit <= 0 {
 		e.endQuestion()
 	}
@@ -142,7 +141,7 @@ func (r *workRun) ask() {
 		e.asking = time.Now()
 	}
 	// The last answer leaves no credit, so that no message arrives when no handler will start.
-	e.sent = e.link.Drain(e.taken, uint32(r.credit), !e.confirmed.IsZero())
+	e.sent = e.link.Drain(r.taken, uint32(r.credit), !e.confirmed.IsZero())
 }
 
 // readAnswer acts on the broker's answer, or on the lack of one. r.mu is held.
@@ -210,7 +209,7 @@ func (links lostLinks) wait() (longest time.Duration) {
 // watchLoss tells the next run what this one had when its link was lost. r.mu is held.
 func (r *workRun) watchLoss() {
 	e, from := r.empty, &r.Consumer
-	if r.policy.flushes() || from.Destination.Kind.IsTopic() && from.Subscription == "" && !isFQQN(from.Destination) {
+	if r.policy.flushes() || from.endsWithLink() {
 		return // nothing comes back
 	}
 	had := map[identity]bool{e.lastSettled: true} // if any outcome was lost, the last one was

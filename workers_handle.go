@@ -160,7 +160,17 @@ func (r *workRun) pause(j *job, wait time.Duration) *job {
 
 // conclude settles messages that will not come back.
 func (r *workRun) conclude(j *job) *job {
-	err := r.settle(r.working, j.part)
+	var err error
+	for rest := j.part; len(rest) > 0 && err == nil; {
+		n := 1 // messages in a row; a part with several is always accepted
+		for n < len(rest) && rest[n].index == rest[n-1].index+1 {
+			n++
+		}
+		if n == 1 || !r.acceptRange(rest[0].index, uint32(n)) {
+			err = r.settle(r.working, rest[:n])
+		}
+		rest = rest[n:]
+	}
 	r.mu.Lock()
 	defer r.unlock()
 	r.measure(j.part, r.vacate(j))

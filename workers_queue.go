@@ -11,6 +11,7 @@ import (
 // A work is a message from its arrival to its settlement.
 type work struct {
 	message   *amqp.Message // to settle
+	index     uint32        // among the messages of its link
 	view      View
 	key       GroupKey
 	sum       uint64 // its fingerprint, from before a handler could change it

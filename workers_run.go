@@ -76,6 +76,8 @@ type workRun struct {
 	tally     *workTally
 	empty     *emptyWatch // nil unless the run ends when the broker has no more
 
+	acceptRange func(index, n uint32) bool // for batches; see transport.Link.Accept
+
 	// These are nil without transactions; see commitQueue.
 	commit func(*job)  // accepts the message later, and then calls committed
 	recall func(*work) // adds what earlier runs know of a new message

@@ -203,3 +203,19 @@ func TestBatchOptionErrors(t *testing.T) {
 		require.ErrorContains(t, g.ConsumeBatches(t.Context(), fromQueue("q"), nil, nil), "handler")
 	})
 }
+
+// The broker numbers deliveries by connection, so another consumer leaves a gap in the ids.
+func TestBatchIsAcceptedInOneFrame(t *testing.T) {
+	withRigs(t, map[string]int{"ids in a row": 1, "ids with a gap": 4 + 1}, func(t *testing.T, g *rig, frames int) {
+		g.dial()
+		g.consume(fromQueue("other"), nil, nil)
+		ended := g.consumeBatches(amqpjms.ConsumeOptions{Limit: 4}, nil)
+		if g.publish("q", "1", "2"); frames > 1 {
+			g.publish("other", "between")
+		}
+		g.publish("q", "3", "4", "5")
+		require.NoError(t, <-ended)
+		require.Equal(t, frames, g.frames("disposition", ""))
+		require.Len(t, g.stored("q"), 1)
+	})
+}

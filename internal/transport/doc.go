@@ -36,5 +36,6 @@
 //   - Transfers on a link that has ended or is sealed are dropped, as go-amqp does not tell whether a
 //     failed send has left.
 //   - The detach of a durable source is not closing. go-amqp's always is, and deletes the subscription.
+//   - [Link.Accept] adds a disposition for a range of messages, which go-amqp cannot send.
 //   - Heartbeats follow an end, as Artemis holds back its answer while go-amqp is silent.
 package transport

@@ -55,8 +55,9 @@ func (c *Conn) envelop(f *frame, prefix []byte) []byte {
 	r, link := &c.in, f.link(transferHandle)
 	a, more, aborted := r.incomplete[link], f.flag(transferMore), f.flag(transferAborted)
 	settled := f.flag(transferSettled) || a != nil && a.settled
-	if !more || aborted {
-		r.links[link].arrived(settled && !aborted)
+	l := r.links[link]
+	if l.noteID(f); !more || aborted {
+		l.arrived(settled && !aborted)
 	}
 	if a == nil {
 		if !more && !aborted && len(f.payload) <= r.maxMessage {

@@ -54,6 +54,16 @@ func TestGoAMQP(t *testing.T) {
 			f := d.last(performFlow)
 			return f.number(flowCount, 0) == 17 && f.number(flowCredit, 0) == 10
 		},
+		"drain with credit": func(d *duet) bool {
+			if r := d.receiver(); d.wrapped == nil {
+				_ = r.DrainCredit(d.soon(), nil)
+			} else {
+				d.last(performFlow) // the credit has left
+				d.wrapped.Link("n").Drain(0, 10, false)
+			}
+			f := d.last(performFlow)
+			return f.flag(flowDrain) && f.number(flowCredit, 0) == 10
+		},
 		"extended header": func(d *duet) bool {
 			r, b := d.receiver(), framed("ffffffff"+transfer(0)+someMessage)
 			b[4] = 3

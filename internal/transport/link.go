@@ -15,6 +15,7 @@ type Link struct {
 	receives bool
 	changed  chan struct{} // wakes AwaitRoom
 
+	ids              numbering
 	deliveries       atomic.Uint64
 	preSettles, worn atomic.Bool
 
@@ -61,6 +62,7 @@ func (c *Conn) attached(f *frame) {
 		}
 		c.in.links[f.link(attachHandle)], l.firstCount = l, f.number(attachCount, 0)
 		l.received.Store(l.firstCount)
+		l.ids.irregular.Store(f.number(attachSettleMode, 0) != 0)
 		if f.has(attachMaxMessage) {
 			r := wire.NewReader(f.fields[attachMaxMessage])
 			l.maxMessage = r.Ulong()
