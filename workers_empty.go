@@ -206,7 +206,7 @@ func (links lostLinks) wait() (longest time.Duration) {
 	return longest
 }
 
-// watchLoss tells the next run what this one had when its link was lost. r.mu is held.
+// watchLoss tells the next run what this one had, as its link may be lost. r.mu is held.
 func (r *workRun) watchLoss() {
 	e, from := r.empty, &r.Consumer
 	if r.policy.flushes() || from.endsWithLink() {

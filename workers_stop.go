@@ -72,9 +72,10 @@ func (r *workRun) releaseRest(ctx context.Context) error {
 	r.forgetAll()
 	if r.lost {
 		r.window.Lost(r.held + r.credit)
-		if r.empty != nil {
-			r.watchLoss()
-		}
+	}
+	// A commit can fail on a dead connection before the link counts as lost.
+	if r.empty != nil && (r.lost || !errors.Is(r.end, errCommitRefused)) {
+		r.watchLoss()
 	}
 	end, lost, rest := r.end, r.lost, r.queue.rest()
 	r.unlock()

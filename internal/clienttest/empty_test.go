@@ -200,3 +200,40 @@ func TestUntilEmptyReportsMessagesThatKeepReturning(t *testing.T) {
 		require.Len(t, g.stored("q"), bad)
 	})
 }
+
+// A mutingConn is a half-open connection that drops what is written while it is muted.
+type mutingConn struct {
+	halfOpen
+	muted atomic.Bool
+}
+
+func (c *mutingConn) Write(b []byte) (int, error) {
+	if c.muted.Load() {
+		return len(b), nil
+	}
+	return c.halfOpen.Write(b)
+}
+
+// The commit times out before the Client knows that its connection is lost.
+func TestUntilEmptyWaitsForTheMessagesOfAFailedCommit(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		first := &mutingConn{halfOpen: halfOpen{g.broker.Dial()}}
+		defer first.Conn.Close()
+		defer time.AfterFunc(50*time.Second, func() { first.Close() }).Stop()
+		defer time.AfterFunc(70*time.Second, func() { first.Conn.Close() }).Stop()
+		var dialed atomic.Bool
+		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
+			if dialed.Swap(true) {
+				return g.broker.Dial(), nil
+			}
+			return first, nil
+		}
+		g.dial()
+		g.publish("q", "a", "b")
+		require.NoError(t, <-g.consumeTx(amqpjms.ConsumeOptions{UntilEmpty: true, Held: 1}, func(ctx context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+			first.muted.Store(textIn(v) == "b")
+			return relay(ctx, tx, v)
+		}))
+		require.Equal(t, []string{"a", "b"}, g.queued("out"))
+	})
+}
