@@ -152,7 +152,8 @@ func (r *workRun) readAnswer() {
 	}
 	answered, empty := e.link.Drained()
 	if !e.sent || !answered {
-		if min(time.Since(e.asking), time.Since(r.flowed)) >= askLimit {
+		wouldLose := r.held > 0 && r.policy.flushes()
+		if !wouldLose && min(time.Since(e.asking), time.Since(r.flowed)) >= askLimit {
 			r.unconfirmed(fmt.Sprintf("the broker did not say within %v whether it has more messages", askLimit))
 		}
 		return

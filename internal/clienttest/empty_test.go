@@ -237,3 +237,18 @@ func TestUntilEmptyWaitsForTheMessagesOfAFailedCommit(t *testing.T) {
 		require.Equal(t, []string{"a", "b"}, g.queued("out"))
 	})
 }
+
+func TestUntilEmptyHandlesPreSettledMessagesBeforeItFails(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.IgnoresDrain = func() bool { return true }
+		g.answer("q", amqptest.Answer{PreSettles: true})
+		g.dial()
+		g.publish("q", "a/1", "a/2", "a/3")
+		err := <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{UntilEmpty: true, Handlers: 2, Held: 10}, func(context.Context, amqpjms.View) error {
+			time.Sleep(10 * time.Second)
+			return nil
+		})
+		require.ErrorContains(t, err, "did not say within 15s")
+		require.Equal(t, "a/1 a/2 a/3", g.handled.String())
+	})
+}
