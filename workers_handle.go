@@ -103,7 +103,7 @@ func (r *workRun) handled(j *job, d decision, err error) *job {
 	case !r.returns(d.outcome):
 		return r.conclude(j)
 	case first.returns > 0 && !first.paced:
-		return r.pause(j, first.pace())
+		return r.pause(j, r.pace(j))
 	}
 	return r.giveBack(j)
 }

@@ -19,8 +19,16 @@ const (
 	returnLimit = 3 * time.Second
 )
 
-// pace returns how long to hold a message before it returns to the broker.
-func (w *work) pace() time.Duration { return min(time.Duration(w.returns)*paceStep, paceLimit) }
+// pace returns how long to hold the message of a job before it returns to the broker. If it is given
+// up, a step is at least as long as its last attempt, or a few such messages would keep a slow handler
+// from all others.
+func (r *workRun) pace(j *job) time.Duration {
+	step := paceStep
+	if r.givesUp {
+		step = max(step, time.Since(j.since))
+	}
+	return step * min(time.Duration(j.part[0].returns), paceLimit/paceStep)
+}
 
 // An absence is a message that was returned to the broker and has not come back yet.
 type absence struct {
@@ -68,7 +76,10 @@ func (r *workRun) expect(w *work, place *job) {
 	sum, a := w.sum, &absence{returns: w.returns + 1, place: place}
 	r.absent[sum] = append(r.absent[sum], a)
 	a.timer = r.after(returnLimit, func() {
-		if r.forget(sum, a) && place != nil {
+		// Without credit it cannot come back. Held bounds the memory for those that never will.
+		if r.givesUp && r.credit <= 0 && len(r.absent) <= r.Held && slices.Contains(r.absent[sum], a) {
+			a.timer.Reset(returnLimit)
+		} else if r.forget(sum, a) && place != nil {
 			r.queue.remove(place, 1)
 		}
 	})

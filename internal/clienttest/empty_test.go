@@ -252,3 +252,24 @@ func TestUntilEmptyHandlesPreSettledMessagesBeforeItFails(t *testing.T) {
 		require.Equal(t, "a/1 a/2 a/3", g.handled.String())
 	})
 }
+
+// A slow handler leaves the link without credit, so a rejected message takes long to come back.
+func TestSlowHandlerRecognizesReturningMessages(t *testing.T) {
+	withRigs(t, map[string]amqpjms.ConsumeOptions{"limit": {Limit: 4}, "until empty": {UntilEmpty: true}}, func(t *testing.T, g *rig, o amqpjms.ConsumeOptions) {
+		g.options.Peer, g.broker.RequeuesRejected = amqpjms.BrokerJ(), true
+		g.dial()
+		g.publish("q", "1", "2", "3", "good")
+		err := <-g.consume(fromQueue("q"), &o, func(_ context.Context, v amqpjms.View) error {
+			if time.Sleep(5 * time.Second); textIn(v) == "good" {
+				return nil
+			}
+			return amqpjms.Permanent(errors.New("bad"))
+		})
+		require.Equal(t, "good", g.handled.String(), "Consume returned %v", err)
+		if o.UntilEmpty {
+			require.ErrorContains(t, err, "set ConsumeOptions.DeadLetter")
+		} else {
+			require.NoError(t, err)
+		}
+	})
+}
