@@ -273,3 +273,19 @@ func TestSlowHandlerRecognizesReturningMessages(t *testing.T) {
 		}
 	})
 }
+
+func TestLimitDoesNotCountACommitInDoubt(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		var asked atomic.Bool
+		g.broker.Commit = func([][]byte) []byte {
+			if asked.Swap(true) {
+				return amqptest.Accepted()
+			}
+			return amqptest.NoAnswer()
+		}
+		g.dial()
+		g.publish("q", "a", "b", "c")
+		require.NoError(t, <-g.consumeTx(amqpjms.ConsumeOptions{Limit: 1}, relay))
+		require.Equal(t, []string{"a", "b"}, g.queued("out"))
+	})
+}
