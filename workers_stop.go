@@ -11,6 +11,7 @@ import (
 func (r *workRun) stop(ctx context.Context, why error) {
 	grace, cancel := r.withGrace(ctx)
 	defer cancel()
+	first := !isDone(r.ended)
 	// Whether there is anything to release, and so a need to catch up, depends on the running handlers.
 	r.awaitState(grace, func() bool { return !r.window.Behind() || r.handling+r.committing == 0 })
 	r.catchUp(grace)
@@ -19,6 +20,9 @@ func (r *workRun) stop(ctx context.Context, why error) {
 		r.flush(grace)
 	}
 	r.mu.Lock()
+	if first && r.lost && !r.policy.flushes() { // a loss while stopping does not hide the reason
+		r.end = errors.Join(why, r.end)
+	}
 	r.finish(why)
 	r.unlock()
 	await(grace, &r.handlers)
