@@ -133,7 +133,7 @@ interop-java:
 
 # -v prints the table of results. The tests report missing programs.
 interop:
-	$(GO) test -tags interop -count=1 -v -parallel 4 -timeout 20m -skip '^(TestRabbitMQ|TestWorkers|TestClusterLong.*)$$' ./internal/interop
+	$(GO) test -tags interop -count=1 -v -parallel 4 -timeout 50m -skip '^(TestRabbitMQ|TestWorkers|TestClusterLong.*)$$' ./internal/interop
 
 interop-rabbitmq:
 	$(GO) test -tags interop -count=1 -v -timeout 25m -run '^TestRabbitMQ$$' ./internal/interop

@@ -124,7 +124,7 @@ func (c *Client) consume(ctx context.Context, from Consumer, o *ConsumeOptions, 
 	if err := options.check(c.last().complete(from)); err != nil {
 		return err
 	}
-	m := &monitor{from: from, workTally: workTally{limit: options.Limit}, err: errors.New("not attached yet")}
+	m := &monitor{from: from, workTally: workTally{limit: options.Limit}, err: errors.New("the first attach is under way")}
 	if err := c.addConsumer(m); err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (c *Client) consume(ctx context.Context, from Consumer, o *ConsumeOptions, 
 	err := c.attachUntilDone(running, c.life, from, &options, m.report, func(k *connection, from Consumer, open *OpenConsumer) (bool, error) {
 		s := &consumption{conn: k, options: &options, workers: options.workers(from), canceled: ctx.Done(), monitor: m, window: size}
 		s.link = k.transport.Link(open.Receiver.LinkName())
-		if s.transacted = h.refusals != nil; s.transacted {
+		if s.refusals = h.refusals; s.refusals != nil {
 			if err := k.checkTransactions(running); err != nil {
 				return errors.Is(err, ErrUnsupported), err
 			}
@@ -152,7 +152,8 @@ func (c *Client) consume(ctx context.Context, from Consumer, o *ConsumeOptions, 
 	case err == nil || !stopped:
 		return err
 	case options.endsByItself():
-		return fmt.Errorf("amqpjms: consume from %s: stopped before the end: %w", quoteDestination(from.Destination), cmp.Or(ctx.Err(), errClientClosed))
+		return fmt.Errorf("amqpjms: consume from %s: stopped before the end (messages handled: %d): %w",
+			quoteDestination(from.Destination), m.handled.Load(), cmp.Or(ctx.Err(), errClientClosed))
 	}
 	return nil
 }

@@ -40,17 +40,17 @@ func (k *connection) view(from Consumer, envelope *amqp.Message) (View, error) {
 
 // A consumption is the workPolicy of one attach of Consume.
 type consumption struct {
-	conn       *connection
-	options    *ConsumeOptions
-	workers    *Workers
-	link       *transport.Link
-	window     *window.Window
-	monitor    *monitor
-	transacted bool
-	stop       context.CancelCauseFunc
-	canceled   <-chan struct{}           // by the caller of Consume; derived contexts end a moment later
-	barrier    error                     // of a message that stays at the broker, and that no later one may overtake
-	lastStall  atomic.Pointer[time.Time] // when it was logged
+	conn      *connection
+	options   *ConsumeOptions
+	workers   *Workers
+	link      *transport.Link
+	window    *window.Window
+	monitor   *monitor
+	refusals  *refusals // nil without transactions
+	stop      context.CancelCauseFunc
+	canceled  <-chan struct{}           // by the caller of Consume; derived contexts end a moment later
+	barrier   error                     // of a message that stays at the broker, and that no later one may overtake
+	lastStall atomic.Pointer[time.Time] // when it was logged
 }
 
 // run handles messages until ctx or the link ends. It reports whether Consume is done, or may attach again.
@@ -67,7 +67,7 @@ func (s *consumption) run(ctx context.Context, link workSource, h handler) (done
 	r.givesUp, r.batchWait, r.tally = true, s.options.BatchWait, &s.monitor.workTally
 	r.acceptRange = s.link.Accept
 	r.handle = func(ctx context.Context, part []*work) (Outcome, error) { return Accepted, h.call(ctx, s.conn, part) }
-	if s.transacted {
+	if s.refusals != nil {
 		r.commit, r.recall, r.seed = newCommitQueue(s, r, h.refusals).add, h.refusals.recall, h.refusals.seed
 	}
 	if s.options.UntilEmpty {
@@ -101,7 +101,7 @@ func (s *consumption) view(envelope *amqp.Message) (View, error) {
 	if (errors.Is(err, errTooLarge) || errors.Is(err, errDropped)) && !s.flushes() {
 		s.barrier = err
 	}
-	if s.transacted && s.flushes() { // those that have come are still handled, or they would be lost
+	if s.refusals != nil && s.flushes() { // those that have come are still handled, or they would be lost
 		s.stop(&ValueError{What: "message from", Value: s.workers.Consumer.Destination.brief(), Err: ErrUnsupported.because("pre-settled by the broker, so it cannot be in a transaction")})
 	}
 	return v, cmp.Or(s.barrier, err)
@@ -136,6 +136,7 @@ func (s *consumption) failed(ctx context.Context, part []*work, err error) decis
 		return halve()
 	case s.options.DeadLetter.IsZero():
 		log.ErrorContext(ctx, "amqpjms: message given up and rejected", "error", err)
+		s.refusals.rejected(d)
 		return settleAs(Rejected)
 	}
 	log = log.With("to", s.options.DeadLetter.String())
@@ -147,7 +148,7 @@ func (s *consumption) failed(ctx context.Context, part []*work, err error) decis
 		log.ErrorContext(ctx, "amqpjms: cannot move a message to the dead-letter queue, will retry", "reason", summary(d.err), "error", err)
 		return tryAgain()
 	}
-	if s.transacted {
+	if s.refusals != nil {
 		log.ErrorContext(ctx, "amqpjms: message given up, the next commit moves it to the dead-letter queue", "error", d.err)
 	} else {
 		log.ErrorContext(ctx, "amqpjms: message given up and moved to the dead-letter queue", "error", d.err)
@@ -171,7 +172,7 @@ func (s *consumption) deadLetter(ctx context.Context, d *work) error {
 	encode := func(k *connection, dst []byte) ([]byte, error) {
 		return k.complete(s.workers.Consumer).appendDeadLetter(dst, d.view.Encoded(), to, summary(d.err), time.Now())
 	}
-	if s.transacted {
+	if s.refusals != nil {
 		encoded, err := encode(s.conn, nil)
 		d.outputs = []output{{to: to, encoded: encoded}}
 		return err

@@ -99,7 +99,9 @@ func (m *monitor) report(err error) {
 func (m *monitor) status() ConsumerStatus {
 	s := ConsumerStatus{Consumer: m.from, Handled: m.handled.Load(), Retried: m.retried.Load(), GivenUp: m.givenUp.Load()}
 	m.mu.Lock()
-	s.Err = m.err
+	if m.err != nil {
+		s.Err = fmt.Errorf("not attached: %w", m.err)
+	}
 	m.mu.Unlock()
 	if r := m.run.Load(); r != nil {
 		r.describe(&s)

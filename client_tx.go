@@ -114,7 +114,7 @@ func (c *Client) ConsumeTx(ctx context.Context, from Consumer, o *ConsumeOptions
 	case handle == nil:
 		return errNilHandler()
 	case from.Browse || from.PreSettled:
-		return invalid("consumer", from.Destination.brief(), "accepts no messages, so it cannot be in a transaction (Consumer.Browse, Consumer.PreSettled)")
+		return invalid("consumer", from.Destination.brief(), "a browser or pre-settled consumer cannot be in a transaction (Consumer.Browse, Consumer.PreSettled)")
 	}
 	options := *cmp.Or(o, &ConsumeOptions{})
 	if adjust := options.Link; adjust != nil {

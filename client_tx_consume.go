@@ -118,7 +118,7 @@ type refusals struct {
 
 type refusedCommit struct {
 	retries int   // attempts so far, except that of err
-	err     error // of a commit of this message alone, until it is recalled
+	err     error // of a commit of this message alone
 }
 
 func newRefusals() *refusals {
@@ -133,16 +133,20 @@ func (f *refusals) has(w *work) bool {
 }
 
 // recall has a message that was refused alone start with that failure, so that it counts as an attempt.
-// That happens once: a message that is rejected and later sent again must reach the handler.
 func (f *refusals) recall(w *work) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	r, ok := f.messages[w.sum]
-	if !ok || w.err != nil {
-		return
+	if r := f.messages[w.sum]; w.err == nil {
+		w.retries, w.uncommitted = r.retries, r.err
 	}
-	if w.retries, w.uncommitted = r.retries, r.err; r.err != nil {
-		f.messages[w.sum] = refusedCommit{retries: r.retries + 1}
+}
+
+// rejected forgets the attempts of a message, which must reach the handler if it is sent again. f may be nil.
+func (f *refusals) rejected(w *work) {
+	if f != nil && f.has(w) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.messages[w.sum] = refusedCommit{}
 	}
 }
 

@@ -170,7 +170,7 @@ func TestClientRetriesUnansweredAttach(t *testing.T) {
 		g.dialAndIgnoreBegins(func(int) bool { return ignores("begin") })
 		g.publish("q", "1")
 		g.consume(fromQueue("q"), nil, nil)
-		require.ErrorContains(t, g.Status().Err, "not attached yet")
+		require.ErrorContains(t, g.Status().Err, "not attached: the first attach")
 		time.Sleep(25 * time.Second)
 		require.ErrorContains(t, g.Status().Err, "did not answer the "+frame)
 		require.Contains(t, g.logs.String(), "did not answer the "+frame)

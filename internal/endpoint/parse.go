@@ -130,7 +130,7 @@ func (o options) read(query string) error {
 		}
 		key := strings.TrimPrefix(name, "failover.nested.")
 		if key != optionClientID && key != optionUser && key != optionPassword && key != optionHostName {
-			return fmt.Errorf("unsupported option %s: want only %s, %s, %s or %s", name, optionClientID, optionUser, optionPassword, optionHostName)
+			return fmt.Errorf("unsupported option %s: want only %s, %s, %s or %s; set the rest in ClientOptions and ConsumeOptions", name, optionClientID, optionUser, optionPassword, optionHostName)
 		}
 		// After a wrong separator, a value that gets logged would hold the next option.
 		value, err := url.QueryUnescape(encoded)
