@@ -160,3 +160,8 @@ func checkSymbol(what, text string) error {
 	}
 	return nil
 }
+
+// errNilTarget returns the error for a nil receiver, which decoders pass for a struct that embeds a pointer.
+func errNilTarget() error {
+	return invalid("target of decoding", "nil", "a struct that embeds this pointer cannot load: embed a type of your own, or see docs/configuration.md")
+}

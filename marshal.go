@@ -142,11 +142,6 @@ func readXML[T plainDestination | plainPeer](plain, fields *T, rest *xmlRest, wo
 	return words(text)
 }
 
-// errNilTarget returns the error for a nil receiver, which decoders pass for a struct that embeds a pointer.
-func errNilTarget() error {
-	return invalid("target of decoding", "nil", "a struct that embeds this pointer cannot load: embed a type of your own, or see docs/configuration.md")
-}
-
 // An unknownElement refuses XML, for the reason that readJSON gives.
 type unknownElement struct{}
 

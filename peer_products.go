@@ -128,6 +128,9 @@ func (p *Peer) servesSchedule(s schedule) bool {
 	return p.Product == productActiveMQ && strings.HasPrefix(s.name, prefix)
 }
 
+// annotationNotBefore is Broker-J's own spelling of a delivery time.
+const annotationNotBefore = "x-qpid-not-valid-before"
+
 // ownSchedules returns the spellings that the product or a plugin may serve, though no live test shows it.
 func (p *Peer) ownSchedules() []schedule {
 	switch {

@@ -19,7 +19,6 @@ const (
 	propertyScheduledTime   = "_AMQ_SCHED_DELIVERY"
 	annotationPeriod        = "x-opt-delivery-period"
 	annotationCron          = "x-opt-delivery-cron"
-	annotationNotBefore     = "x-qpid-not-valid-before"
 )
 
 // A history is a set of things that brokers have done to a message. Each leaves properties behind
