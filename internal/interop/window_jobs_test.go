@@ -57,7 +57,7 @@ func (j *jobQueue) add(count int) {
 		m.ApplicationProperties = map[string]any{"jobs": j.destination.Name}
 		prepare(j.t, j.site.producer(j.node), m)
 		if j.groups > 0 {
-			m.Properties.GroupID = ptr(strconv.Itoa(j.sent % j.groups))
+			m.Properties.GroupID = ptr(j.groupOf(j.sent))
 		}
 		receipts[i], err = sender.SendWithReceipt(ctx, m, nil)
 		require.NoError(j.t, err)
@@ -69,6 +69,10 @@ func (j *jobQueue) add(count int) {
 		require.IsType(j.t, &amqp.StateAccepted{}, state)
 	}
 }
+
+// groupOf returns the group of job n. No other queue has it: in the shared dead-letter queue, the broker
+// would keep the group for the consumer of another test, whose selector does not match.
+func (j *jobQueue) groupOf(n int) string { return fmt.Sprint(j.site.name, "-", n%j.groups) }
 
 func (j *jobQueue) record(list *[]int, text string) {
 	j.mu.Lock()
@@ -95,7 +99,26 @@ func (j *jobQueue) finished() bool {
 // await waits until the condition holds or no job is left.
 func (j *jobQueue) await(condition func() bool) {
 	j.t.Helper()
-	require.Eventually(j.t, func() bool { return condition() || j.finished() }, 6*patience, 5*time.Millisecond, "the consumer stalled")
+	if !assert.Eventually(j.t, func() bool { return condition() || j.finished() }, 6*patience, 5*time.Millisecond) {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.t.Fatalf("the consumer stalled: of %d jobs, %v were handled and %v dead-lettered", j.sent, ranges(j.handled), ranges(j.dead))
+	}
+}
+
+// ranges shortens 1 2 3 7 to 1-3 7.
+func ranges(numbers []int) (parts []string) {
+	for i, first := 0, 0; i < len(numbers); i++ {
+		if i+1 < len(numbers) && numbers[i+1] == numbers[i]+1 {
+			continue
+		}
+		part := strconv.Itoa(numbers[first])
+		if first < i {
+			part += "-" + strconv.Itoa(numbers[i])
+		}
+		parts, first = append(parts, part), i+1
+	}
+	return parts
 }
 
 // audit waits for all jobs, and checks that the broker gave up only these.

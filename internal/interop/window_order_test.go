@@ -69,7 +69,7 @@ func TestWindowKeepsOrderOfSending(t *testing.T) {
 			last := map[int]int{}
 			for _, n := range j.handled {
 				if n < last[n%groups] {
-					t.Fatalf("job %d was first handled after job %d of its group", n, last[n%groups])
+					t.Fatalf("job %d was first handled after job %d of its group; the order was %v", n, last[n%groups], ranges(j.handled))
 				}
 				last[n%groups] = n
 			}

@@ -188,7 +188,7 @@ func TestWindowOvertakesStuckGroup(t *testing.T) {
 		j.add(5)
 		var others atomic.Int32
 		s.service(t).start(t, j.consumer(), amqpjms.ConsumeOptions{Handlers: handlers}, func(_ context.Context, v amqpjms.View) error {
-			if must(v.GroupID()).Or("") == "0" {
+			if must(v.GroupID()).Or("") == j.groupOf(0) {
 				return errors.New("stuck")
 			}
 			others.Add(1)
