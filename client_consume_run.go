@@ -61,7 +61,7 @@ func (s *consumption) run(ctx context.Context, link workSource, h handler) (done
 	peer := &s.conn.peer
 	s.window.Attached(window.Link{
 		RoundTrip: s.conn.roundTrip, Reorders: peer.reordersReturned(),
-		HidesReleases: !peer.marksReleases(), CountsReleases: peer.countsReleases(),
+		HidesReleases: !peer.marksReleases(), CountsReleases: peer.countsReleases(), Miscounts: peer.miscountsCredit(),
 	})
 	r := newWorkRun(s.workers, s, link, s.window, s.options.Batch)
 	r.givesUp, r.batchWait, r.tally = true, s.options.BatchWait, &s.monitor.workTally

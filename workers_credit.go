@@ -52,7 +52,8 @@ func (r *workRun) issueCredit() error {
 	load := r.load()
 	r.full = load.Idle && r.committing == 0 && r.held >= r.window.Limit(load)
 	size := min(r.window.Size(load)-r.paced, r.tally.left()) + r.paced
-	if room := size - r.held - r.credit; room > 0 && room >= min(r.credit, max(size/8, minCredit)) {
+	room := size - r.held - r.credit
+	if room > 0 && (r.credit <= 0 || r.window.TopsUp() && room >= min(r.credit, max(size/8, minCredit))) {
 		r.credit, r.flowed = r.credit+room, time.Now()
 		return r.link.IssueCredit(uint32(room))
 	}

@@ -39,6 +39,7 @@ type Window struct {
 	link       Link
 
 	careful bool
+	grouped bool    // a message with a group has arrived
 	last    Arrival // on this link
 
 	reserve int
@@ -67,6 +68,10 @@ type Link struct {
 
 	// CountsReleases is set if even a clean stop uses up a delivery of each held message.
 	CountsReleases bool
+
+	// Miscounts is set if the broker may reserve more messages for a link than its credit, when it gets
+	// more before the rest is used up.
+	Miscounts bool
 }
 
 // An Arrival describes a received message.
@@ -136,6 +141,10 @@ func (w *Window) Limit(l Load) int {
 	return min(max(l.Held+(maxBytes-l.Bytes)/max(w.size, 1), w.base), w.most)
 }
 
+// TopsUp reports whether the consumer may issue credit while some is unused. If the broker miscounts
+// that, more messages return from a link than the next one takes, which can reorder a group.
+func (w *Window) TopsUp() bool { return !w.link.Miscounts || !w.grouped }
+
 // Careful reports whether messages are taken one by one.
 func (w *Window) Careful() bool { return w.careful || w.worn() }
 
@@ -180,7 +189,7 @@ func (w *Window) Shuffled() bool { return w.shuffled > 0 }
 
 // Arrived notes a received message.
 func (w *Window) Arrived(a Arrival) {
-	w.last, w.size = a, average(w.size, a.Bytes)
+	w.last, w.size, w.grouped = a, average(w.size, a.Bytes), w.grouped || a.Grouped
 	w.careful = w.careful && a.Delivery >= Suspect
 	w.fruitless = min(w.fruitless+1, w.most)
 	w.doubtful = max(w.doubtful-1, 0)

@@ -39,3 +39,17 @@ func TestSize(t *testing.T) {
 		assert.Equal(t, row.want, w.Size(row.load), row.name)
 	}
 }
+
+func TestTopsUp(t *testing.T) {
+	for _, row := range []struct{ miscounts, grouped, want bool }{
+		{false, true, true},
+		{true, false, true},
+		{true, true, false},
+	} {
+		w := New(1, 256)
+		w.Attached(Link{Miscounts: row.miscounts})
+		w.Arrived(Arrival{Delivery: 1, Grouped: row.grouped})
+		w.Arrived(Arrival{Delivery: 1})
+		assert.Equal(t, row.want, w.TopsUp(), "%+v", row)
+	}
+}
