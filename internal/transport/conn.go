@@ -37,11 +37,11 @@ type Conn struct {
 	markOver func()
 	flushed  chan struct{} // closed when the flusher has ended
 
-	mu       sync.Mutex // guards the fields below
-	filled   sync.Cond  // the flusher has work
-	drained  sync.Cond  // out has room
-	out      []byte     // frames that wait for the flusher
-	deadline time.Time  // of writes
+	mu       sync.Mutex    // guards the fields below
+	filled   sync.Cond     // the flusher has work
+	drained  sync.Cond     // out has room
+	out      []byte        // frames that wait for the flusher
+	timeout  time.Duration // of each write, or 0
 	links    map[linkKey]*Link
 	sessions map[uint16]*session // by channel
 	parcels  map[uint64]parcel   // by ticket
@@ -86,15 +86,13 @@ func (c *Conn) SetDeadline(t time.Time) error {
 	return c.SetReadDeadline(t)
 }
 
-// SetWriteDeadline sets the deadline of the frames that are not yet on their way. One that has
-// already passed means none: go-amqp sets that for each heartbeat if its WriteTimeout is turned off.
+// SetWriteDeadline gives each further write as much time as is left until t, because the Conn also sends
+// frames long after go-amqp's last. A time that has passed means no limit: go-amqp sets that for each
+// heartbeat if its WriteTimeout is turned off.
 func (c *Conn) SetWriteDeadline(t time.Time) error {
-	if time.Until(t) <= 0 {
-		t = time.Time{}
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.deadline = t
+	c.timeout = max(time.Until(t), 0)
 	return nil
 }
 

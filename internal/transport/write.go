@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"runtime"
+	"time"
 )
 
 // gatherLimit is the number of waiting bytes from which Write blocks.
@@ -50,7 +51,10 @@ func (c *Conn) flush() {
 		runtime.Gosched() // let goroutines that are ready add their frames
 		c.mu.Lock()
 		batch, c.out = c.out, batch[:0]
-		deadline := c.deadline
+		var deadline time.Time
+		if c.timeout > 0 {
+			deadline = time.Now().Add(c.timeout)
+		}
 		c.mu.Unlock()
 		c.drained.Broadcast()
 		_ = c.Conn.SetWriteDeadline(deadline) // a tunnel may have no deadlines
