@@ -215,7 +215,7 @@ func (o *ConsumeOptions) window(from Consumer) *window.Window {
 	if o.Held != 0 || from.Browse || from.PreSettled || from.endsWithLink() {
 		return window.Fixed(w.Held)
 	}
-	return window.New(w.Handlers*o.Batch, w.Held)
+	return window.New(w.Handlers, o.Batch, w.Held)
 }
 
 // endsWithLink reports whether the consumer's messages are dropped when its link ends. ADDRESS::QUEUE

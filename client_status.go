@@ -120,13 +120,15 @@ func (r *workRun) describe(s *ConsumerStatus) {
 	r.mu.Lock()
 	defer r.mu.Unlock() // not unlock, which may log
 	s.Held = r.held
+	working := false // on a first attempt, which may be slow, while at most one other has failed
 	for j := range r.running {
 		s.Busy = max(s.Busy, time.Since(j.since))
+		working = working || j.works[0].pauses == 0 && r.setbacks <= 1
 	}
 	switch still := time.Since(r.progressed); {
 	case r.lost:
 		s.Err = r.end
-	case (r.failing > 0 || len(r.paused) > 0 && r.full) && r.credit <= 0 && still >= stallLimit:
+	case (r.failing > 0 && !working || len(r.paused) > 0 && r.full) && r.credit <= 0 && still >= stallLimit:
 		s.Err = fmt.Errorf("stalled for %v: the held messages wait for a retry or their group", still.Round(time.Second))
 	}
 }

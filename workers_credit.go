@@ -31,6 +31,7 @@ type workFlow struct {
 	credit                               int       // unused credit of the link
 	handling, committing, failing, paced int       // of the held messages; failing ones have failed more than once
 	progressed                           time.Time // when a message was last settled, or none was held
+	setbacks                             int       // messages that have begun to fail since then
 	taken                                uint32    // messages so far
 	flowed                               time.Time // when credit was last issued or used
 	draining                             bool      // issue no more credit
@@ -97,7 +98,7 @@ func (r *workRun) arrived(w *work) {
 // up or skipped at once count too, or each of a backlog would cost a round trip. r.mu is held.
 func (r *workRun) measure(part []*work, took time.Duration) {
 	if w := part[0]; w.err == nil || w.retries == 0 {
-		r.window.Succeeded(len(part), took)
+		r.window.Succeeded(took)
 		if w.overtakes {
 			r.window.Widen()
 		}
@@ -126,7 +127,7 @@ func (r *workRun) settled(works []*work, err error) {
 			r.tally.givenUp.Add(1)
 		}
 	}
-	if r.progressed = time.Now(); r.tally.left() <= 0 {
+	if r.progressed, r.setbacks = time.Now(), 0; r.tally.left() <= 0 {
 		r.finish(errWorkDone)
 	}
 }

@@ -140,7 +140,10 @@ func (r *workRun) pause(j *job, wait time.Duration) *job {
 			j = r.queue.ungroup(j)
 		}
 	default:
-		if w.pauses++; w.pauses == 2 {
+		switch w.pauses++; w.pauses {
+		case 1:
+			r.setbacks++
+		case 2:
 			r.failing++
 		}
 		for range min(took, time.Minute) / window.WidenEvery { // the attempt was as good as idle time

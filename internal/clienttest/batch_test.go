@@ -219,3 +219,38 @@ func TestBatchIsAcceptedInOneFrame(t *testing.T) {
 		require.Len(t, g.stored("q"), 1)
 	})
 }
+
+func TestBatchesOfABacklogAreFull(t *testing.T) {
+	type row struct {
+		handlers int
+		took     time.Duration
+	}
+	withRigs(t, map[string]row{
+		"20 ms": {1, 20 * time.Millisecond}, "70 ms": {1, 70 * time.Millisecond}, "150 ms": {1, 150 * time.Millisecond},
+		"1 s": {1, time.Second}, "4 handlers of 150 ms": {4, 150 * time.Millisecond}, "4 handlers of 1 s": {4, time.Second},
+	}, func(t *testing.T, g *rig, row row) {
+		g.dial()
+		g.publish("q", numbered("", 1200)...)
+		require.NoError(t, <-g.consumeBatches(amqpjms.ConsumeOptions{Handlers: row.handlers, Limit: 1200}, func(texts []string) error {
+			time.Sleep(row.took)
+			assert.Equal(t, 100, len(texts))
+			return nil
+		}))
+	})
+}
+
+// The acceptance and the drain are frames of the transport, for which go-amqp sets no deadline.
+func TestBatchMayTakeLongerThanWriteTimeout(t *testing.T) {
+	withRigs(t, map[string]time.Duration{"default": 0, "short": 150 * time.Millisecond}, func(t *testing.T, g *rig, timeout time.Duration) {
+		g.options.Conn.WriteTimeout = timeout
+		g.dial()
+		g.publish("q", "1", "2")
+		require.NoError(t, <-g.consumeBatches(amqpjms.ConsumeOptions{UntilEmpty: true}, func([]string) error {
+			time.Sleep(35 * time.Second)
+			return nil
+		}))
+		require.Equal(t, "1,2", g.handled.String())
+		require.Empty(t, g.stored("q"))
+		require.Zero(t, g.Status().Reconnects)
+	})
+}

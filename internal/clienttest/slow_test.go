@@ -12,6 +12,7 @@ import (
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // classic makes the broker order returned messages as ActiveMQ Classic does.
@@ -136,6 +137,27 @@ func TestStatusOfLongJobs(t *testing.T) {
 		time.Sleep(45 * time.Second)
 		assert.NoError(t, g.consumer().Err)
 		time.Sleep(10 * time.Minute)
+	})
+}
+
+func TestStatusOfLongJobsBesideOneThatKeepsFailing(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", "bad")
+		g.consume(fromQueue("q"), nil, func(_ context.Context, v amqpjms.View) error {
+			if textIn(v) == "bad" {
+				return io.EOF
+			}
+			time.Sleep(45 * time.Second)
+			return nil
+		})
+		time.Sleep(5 * time.Second)
+		g.publish("q", numbered("", 10)...)
+		for second := range 600 {
+			time.Sleep(time.Second)
+			require.NoError(t, g.consumer().Err, "after %d s", second)
+		}
+		require.EqualValues(t, 10, g.consumer().Handled)
 	})
 }
 

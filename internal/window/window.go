@@ -34,9 +34,10 @@ const (
 
 // A Window belongs to one consumer, over all its links.
 type Window struct {
-	base, most int
-	fixed      bool
-	link       Link
+	handlers, batch int
+	base, most      int
+	fixed           bool
+	link            Link
 
 	careful bool
 	grouped bool    // a message with a group has arrived
@@ -98,11 +99,13 @@ func (l Load) Waiting() int {
 	return l.Held - l.Active - l.Paced
 }
 
-// New returns a window for handlers that work on base messages at once. It never exceeds most.
-func New(base, most int) *Window { return &Window{base: base, most: most, careful: true} }
+// New returns a window for handlers that each take a batch of messages at once. It never exceeds most.
+func New(handlers, batch, most int) *Window {
+	return &Window{handlers: handlers, batch: batch, base: handlers * batch, most: most, careful: true}
+}
 
 // Fixed returns a window whose size is always n.
-func Fixed(n int) *Window { return &Window{most: n, fixed: true} }
+func Fixed(n int) *Window { return &Window{batch: 1, most: n, fixed: true} }
 
 // Size returns how many messages the consumer should hold or have asked for. A load in which
 // nothing waits ends the reading past.
@@ -201,14 +204,15 @@ func (w *Window) Arrived(a Arrival) {
 	}
 }
 
-// Succeeded notes that one call of a handler has finished n messages.
-func (w *Window) Succeeded(n int, took time.Duration) {
+// Succeeded notes that a call of a handler has succeeded. The reserve has whole batches, or the rest of
+// one would start by itself as soon as a handler is free.
+func (w *Window) Succeeded(took time.Duration) {
 	w.took, w.fruitless = average(w.took, max(took, 1)), 0
-	enough := time.Duration(w.base) * (horizon + w.link.RoundTrip) / w.took
+	enough := time.Duration(w.handlers) * (horizon + w.link.RoundTrip) / w.took
 	if w.link.RoundTrip > w.took/10 { // or handlers would spend a tenth of their time waiting
 		enough = max(enough, 1)
 	}
-	w.reserve = min(w.reserve+n, int(min(enough, time.Duration(w.most))))
+	w.reserve = min(w.reserve+w.batch, int(min(enough, time.Duration(w.most/w.batch)))*w.batch)
 }
 
 // Widen doubles how far the consumer may read while a handler is idle.

@@ -29,12 +29,12 @@ func TestSize(t *testing.T) {
 		{"or the broker keeps their places", Link{}, Arrival{Delivery: 2, Grouped: true}, time.Second, Load{}, 1},
 		{"returned messages without a group", quorum, Arrival{Delivery: 2}, time.Second, Load{}, 1},
 	} {
-		w := New(1, 256)
+		w := New(1, 1, 256)
 		w.Attached(row.link)
 		w.EndCare()
 		for range 1000 {
 			w.Arrived(row.arrival)
-			w.Succeeded(1, row.took)
+			w.Succeeded(row.took)
 		}
 		assert.Equal(t, row.want, w.Size(row.load), row.name)
 	}
@@ -46,7 +46,7 @@ func TestTopsUp(t *testing.T) {
 		{true, false, true},
 		{true, true, false},
 	} {
-		w := New(1, 256)
+		w := New(1, 1, 256)
 		w.Attached(Link{Miscounts: row.miscounts})
 		w.Arrived(Arrival{Delivery: 1, Grouped: row.grouped})
 		w.Arrived(Arrival{Delivery: 1})
