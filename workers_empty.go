@@ -81,7 +81,7 @@ func (r *workRun) watchArrival(w *work) {
 	if !e.sent || r.credit <= 0 {
 		e.endQuestion()
 	}
-	r.tally.lostLinks = slices.DeleteFunc(r.tally.lostLinks, func(l lostLink) bool { return l.had[who] })
+	r.tally.lostLinks = slices.DeleteFunc(r.tally.lostLinks, func(l lostLink) bool { return l.isBack(w, who) })
 	switch {
 	case w.returns == 0:
 		e.lastNew = w.arrived
@@ -189,12 +189,24 @@ func identify(w *work) identity {
 	return identity{sum: w.sum}
 }
 
+// mayBeNew reports whether a message that looks like an earlier one could be another with the same bytes.
+func (w *work) mayBeNew() bool { return w.count == 1 && identify(w).id.IsZero() }
+
 // A lostLink is an earlier link of a consumer. Until the broker notices the loss, it keeps that link's
-// messages and tells the next one that it has none. The return of any shows that it has noticed.
+// messages and tells the next one that it has none.
 type lostLink struct {
-	had   map[identity]bool
-	seed  maphash.Seed // of fingerprints, which later runs must use too
-	until time.Time    // after that, another consumer is assumed to have them
+	held        map[identity]bool // those that have not come back
+	lastSettled identity          // if any outcome was lost, this one was
+	seed        maphash.Seed      // of fingerprints, which later runs must use too
+	until       time.Time         // after that, another consumer is assumed to have them
+}
+
+// isBack notes an arrival, and reports whether the broker has taken back the link's messages. One that
+// returns shows that, unless it may be new: then all must return.
+func (l lostLink) isBack(w *work, who identity) bool {
+	had := l.held[who] || who == l.lastSettled
+	delete(l.held, who)
+	return had && (!w.mayBeNew() || len(l.held) == 0)
 }
 
 type lostLinks []lostLink
@@ -213,14 +225,14 @@ func (r *workRun) watchLoss() {
 	if r.policy.flushes() || from.endsWithLink() {
 		return // nothing comes back
 	}
-	had := map[identity]bool{e.lastSettled: true} // if any outcome was lost, the last one was
+	held := map[identity]bool{}
 	for _, who := range e.held {
-		had[who] = true
+		held[who] = true
 	}
 	wait := takeBackWait
 	if silent := e.sent && time.Since(e.asking) > time.Second; silent || len(e.held) > 0 {
 		wait = takeBackLimit
 	}
 	expected := slices.DeleteFunc(r.tally.lostLinks, func(l lostLink) bool { return time.Until(l.until) <= 0 })
-	r.tally.lostLinks = append(expected, lostLink{had, r.seed, time.Now().Add(wait)})
+	r.tally.lostLinks = append(expected, lostLink{held, e.lastSettled, r.seed, time.Now().Add(wait)})
 }

@@ -136,6 +136,29 @@ type halfOpen struct{ net.Conn }
 
 func (c halfOpen) Close() error { return c.SetDeadline(time.Now()) }
 
+// cutsUnnoticed returns a handler whose first call ends the Client's next connection. The broker notices
+// that only after a time.
+func (g *rig) cutsUnnoticed(after time.Duration) func(context.Context, amqpjms.View) error {
+	first := halfOpen{g.broker.Dial()}
+	timer := time.AfterFunc(after+2*time.Millisecond, func() { first.Conn.Close() })
+	g.t.Cleanup(func() { timer.Stop(); first.Conn.Close() })
+	var dialed, cut atomic.Bool
+	g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
+		if dialed.Swap(true) {
+			return g.broker.Dial(), nil
+		}
+		return first, nil
+	}
+	return func(ctx context.Context, _ amqpjms.View) error {
+		if !cut.Swap(true) {
+			time.Sleep(time.Millisecond) // for the window to fill
+			first.Close()
+			<-ctx.Done()
+		}
+		return ctx.Err()
+	}
+}
+
 func TestUntilEmptyWaitsForTheMessagesOfALostLink(t *testing.T) {
 	type row struct {
 		noticed, ends time.Duration
@@ -148,16 +171,7 @@ func TestUntilEmptyWaitsForTheMessagesOfALostLink(t *testing.T) {
 		"noticed late":    {noticed: time.Minute, ends: time.Minute, handled: "a"},
 		"never noticed":   {noticed: time.Hour, ends: 75 * time.Second},
 	}, func(t *testing.T, g *rig, r row) {
-		first := halfOpen{g.broker.Dial()}
-		defer first.Conn.Close()
-		defer time.AfterFunc(r.noticed+time.Millisecond, func() { first.Conn.Close() }).Stop()
-		var dialed, cut atomic.Bool
-		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
-			if dialed.Swap(true) {
-				return g.broker.Dial(), nil
-			}
-			return first, nil
-		}
+		cutOnce := g.cutsUnnoticed(r.noticed)
 		m := &amqp.Message{Value: "a", Properties: &amqp.MessageProperties{}}
 		if r.recoded {
 			m.Properties.MessageID = "1"
@@ -169,16 +183,20 @@ func TestUntilEmptyWaitsForTheMessagesOfALostLink(t *testing.T) {
 		g.dial()
 		g.broker.Publish("q", must(m.MarshalBinary()))
 		start := time.Now()
-		require.NoError(t, <-g.consume(fromQueue("q"), untilEmpty(), func(ctx context.Context, _ amqpjms.View) error {
-			if !cut.Swap(true) {
-				first.Close()
-				<-ctx.Done()
-			}
-			return ctx.Err()
-		}))
+		require.NoError(t, <-g.consume(fromQueue("q"), untilEmpty(), cutOnce))
 		require.Equal(t, r.handled, g.handled.String())
 		require.WithinDuration(t, start.Add(r.ends), time.Now(), 5*time.Second)
 		require.Equal(t, r.noticed > 0, strings.Contains(g.logs.String(), "take back the messages of a lost link"))
+	})
+}
+
+func TestUntilEmptyTellsALookAlikeFromALostMessage(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		cutOnce := g.cutsUnnoticed(30 * time.Second)
+		g.dial()
+		g.publish("q", "tick", "other", "tick")
+		require.NoError(t, <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{UntilEmpty: true, Held: 2}, cutOnce))
+		require.Equal(t, "tick tick other", g.handled.String())
 	})
 }
 
