@@ -84,7 +84,8 @@ func (p *Peer) prefixesVirtualHosts() bool { return p.isRabbitMQ() }
 // rejectsPartly reports whether the peer may reject a message to an address although some queues took
 // it. An exchange of RabbitMQ rejects a message if any of its queues does.
 func (p *Peer) rejectsPartly(address string) bool {
-	return p.isRabbitMQ() && !strings.HasPrefix(address, "/queues/")
+	toQueue := strings.HasPrefix(address, "/queues/") || strings.HasPrefix(address, amqQueueV1) || strings.HasPrefix(address, queueV1)
+	return p.isRabbitMQ() && !toQueue
 }
 
 // hidesScheduler reports whether the peer accepts delays even if its scheduler does not run.

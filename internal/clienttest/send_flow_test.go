@@ -57,6 +57,7 @@ func TestClientRefusedMessageMayHaveArrived(t *testing.T) {
 		"RabbitMQ topic":             {amqpjms.RabbitMQ(), amqpjms.Topic, amqptest.Rejected(), amqpjms.ErrOutcomeUnknown},
 		"RabbitMQ topic, with error": {amqpjms.RabbitMQ(), amqpjms.Topic, amqptest.RejectedWith("amqp:resource-limit-exceeded"), amqpjms.ErrOutcomeUnknown},
 		"RabbitMQ queue":             {amqpjms.RabbitMQ(), amqpjms.Queue, amqptest.Rejected(), amqpjms.ErrNotSent},
+		"RabbitMQ 3 queue":           {amqpjms.RabbitMQ3(), amqpjms.Queue, amqptest.Rejected(), amqpjms.ErrNotSent},
 		"other topic":                {amqpjms.Artemis(), amqpjms.Topic, amqptest.Rejected(), amqpjms.ErrNotSent},
 	}, func(t *testing.T, g *rig, row row) {
 		g.options.Peer, g.broker.Outcome = row.peer, func(string, []byte) []byte { return row.state }
