@@ -84,7 +84,7 @@ func (s *consumption) run(ctx context.Context, link workSource, h handler) (done
 	switch {
 	case errors.Is(cause, errTooLarge), errors.Is(cause, ErrUnsupported):
 		return true, cause
-	case errors.Is(err, ErrUnsupported): // no transaction can have the sessions that it needs
+	case errors.Is(err, ErrUnsupported): // no transaction can be declared, or have the sessions that it needs
 		return true, err
 	case errors.Is(err, errWorkDone), r.tally.left() <= 0:
 		return true, nil

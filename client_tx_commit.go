@@ -26,13 +26,15 @@ const (
 	errBlocked       = reason("the destination takes no messages for now")
 	errNoSession     = reason("no session of the connection became free")
 	errCommitRefused = reason("the broker refused the commit")
+	errTooWide       = reason("too many destinations for the connection's sessions")
+	errCrowdedOut    = reason("the work of other messages may have left no room")
 )
 
 // A txUnit is work that is committed whole or not at all: that of Transact, or of one handled message.
 type txUnit struct {
 	outputs []output
 	input   *work // nil for Transact
-	err     error // why one of its outputs was not taken
+	err     error // why one of its outputs was not taken; after errCrowdedOut it needs another transaction
 }
 
 // A committer runs transactions on a connection, one at a time. Each has these steps:
@@ -63,7 +65,9 @@ type txRoute struct {
 func (c *committer) commit(ctx context.Context, units []*txUnit) (err error) {
 	defer func() {
 		for _, u := range units {
-			c.conn.client.sends.add(len(u.outputs), cmp.Or(u.err, err))
+			if u.err != errCrowdedOut {
+				c.conn.client.sends.add(len(u.outputs), cmp.Or(u.err, err))
+			}
 		}
 	}()
 	for rest, renewed := slices.Clone(units), false; len(rest) > 0; {
@@ -74,6 +78,10 @@ func (c *committer) commit(ctx context.Context, units []*txUnit) (err error) {
 		case ended && !renewed: // if an output has ended the link, sending singly shows which
 			renewed = true
 			continue
+		case errors.Is(err, errTooWide) && len(rest) > 1: // a consumer has just taken a session
+			rest[len(rest)-1].err = errCrowdedOut
+		case errors.Is(err, errTooWide) && c.conn.txRoom() > 0:
+			rest[0].err = err
 		case err != nil || len(failed) == 0:
 			return err
 		}
@@ -226,9 +234,17 @@ func rolledBack(err error) error {
 }
 
 // blame fails the units whose outputs have failed on a route, but drops replies that nobody waits for.
+// A failure after the destination has taken an output of another unit proves nothing, as uncommitted
+// messages can fill a queue. From there on the units are crowded out, which keeps their order.
 func (c *committer) blame(ctx context.Context, r *txRoute) {
 	client, to := c.conn.client, r.sender.to
+	var taken *txUnit // the first of which the destination took an output
+	crowded := false
 	for i, err := range r.errs {
+		if err == nil {
+			taken = cmp.Or(taken, r.units[i])
+		}
+		crowded = crowded || err != nil && taken != nil && taken != r.units[i]
 		if err == errBlocked {
 			if c.blocked == nil || len(c.blocked) >= maxSenders {
 				c.blocked = map[Destination]bool{}
@@ -236,7 +252,10 @@ func (c *committer) blame(ctx context.Context, r *txRoute) {
 			c.blocked[to] = true
 		}
 		switch u, reply := r.units[i], r.outputs[i].reply; {
-		case err == nil || u.err != nil:
+		case u.err != nil:
+		case crowded:
+			u.err = errCrowdedOut
+		case err == nil:
 		case reply && client.isGone(err, to):
 			client.logDroppedReply(ctx, notSent(to, err))
 			client.sends.add(1, err)
@@ -279,7 +298,8 @@ func (k *connection) claimLane(ctx context.Context, destinations int) (*lane, er
 	}
 	if destinations > k.txRoom() { // which may have changed during the wait
 		k.lanes.Free(number)
-		return nil, ErrUnsupported.because(fmt.Sprintf("the connection has too few sessions for a transaction that needs %d: one for each destination, and one more", destinations+1))
+		why := fmt.Sprintf("the connection has too few sessions for a transaction that needs %d: one for each destination, and one more", destinations+1)
+		return nil, ErrUnsupported.mark(errTooWide.because(why))
 	}
 	return &lane{conn: k, number: number, coordinator: k.holdLiveSender(senderKey{lane: number})}, nil
 }
@@ -317,7 +337,10 @@ func (l *lane) declare(ctx context.Context) error {
 		return fmt.Errorf("declare: %w", err)
 	}
 	if err := l.control(ctx, "declare", transport.Declare()); err != nil {
-		return fmt.Errorf("declare: %w", rolledBack(err))
+		if err = rolledBack(err); isCondition(err, amqp.ErrCondNotImplemented, amqp.ErrCondNotAllowed, amqp.ErrCondUnauthorizedAccess) {
+			err = ErrUnsupported.mark(err)
+		}
+		return fmt.Errorf("declare: %w", err)
 	}
 	if l.id = l.coordinator.link.Declared(); l.id == nil {
 		return errors.New("declare: the peer's answer has no transaction id")

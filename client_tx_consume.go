@@ -31,6 +31,7 @@ type commitQueue struct {
 }
 
 func newCommitQueue(s *consumption, r *workRun, refusals *refusals) *commitQueue {
+	refusals.attached()
 	q := &commitQueue{run: r, link: s.link, refusals: refusals}
 	q.committer = committer{conn: s.conn, accept: q.acceptInputs}
 	return q
@@ -63,9 +64,15 @@ func (q *commitQueue) commitAll() {
 		if q.err != nil {
 			r.finish(q.err)
 		}
+		var again []*job
 		for i, j := range jobs {
-			r.committed(j, cmp.Or(q.err, units[i].err))
+			if err := cmp.Or(q.err, units[i].err); err == errCrowdedOut {
+				again = append(again, j)
+			} else {
+				r.committed(j, err)
+			}
 		}
+		q.waiting = slices.Insert(q.waiting, 0, again...)
 		r.start()
 	}
 	q.busy = false
@@ -113,12 +120,14 @@ type refusals struct {
 	seed maphash.Seed // of the fingerprints in all runs
 
 	mu       sync.Mutex
+	attach   int // counts the runs
 	messages map[uint64]refusedCommit
 }
 
 type refusedCommit struct {
 	retries int   // attempts so far, except that of err
 	err     error // of a commit of this message alone
+	attach  int   // the last in which a message was given err
 }
 
 func newRefusals() *refusals {
@@ -132,13 +141,23 @@ func (f *refusals) has(w *work) bool {
 	return ok
 }
 
+func (f *refusals) attached() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.attach++
+}
+
 // recall has a message that was refused alone start with that failure, so that it counts as an attempt.
+// Of several with the same bytes only one does, and none if the commit may have taken the right one.
 func (f *refusals) recall(w *work) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if r := f.messages[w.sum]; w.err == nil {
-		w.retries, w.uncommitted = r.retries, r.err
+	r := f.messages[w.sum]
+	if r.err == nil || w.err != nil || r.attach == f.attach || errors.Is(r.err, ErrOutcomeUnknown) && w.mayBeNew() {
+		return
 	}
+	w.retries, w.uncommitted, r.attach = r.retries, r.err, f.attach
+	f.messages[w.sum] = r
 }
 
 // rejected forgets the attempts of a message, which must reach the handler if it is sent again. f may be nil.
@@ -164,7 +183,7 @@ func (f *refusals) note(units []*txUnit, err error) {
 			delete(f.messages, u.input.sum)
 		case !errors.Is(err, errCommitRefused):
 		case len(units) == 1:
-			f.messages[u.input.sum] = refusedCommit{u.input.retries, err}
+			f.messages[u.input.sum] = refusedCommit{retries: u.input.retries, err: err}
 		default:
 			f.messages[u.input.sum] = refusedCommit{}
 		}

@@ -286,3 +286,94 @@ func TestConsumeTxStopsWithinGrace(t *testing.T) {
 		require.Equal(t, texts, slices.Concat(g.queued("out"), g.queued("q")))
 	})
 }
+
+func TestConsumeTxBlamesNoMessageForSharingACommit(t *testing.T) {
+	withTxRigs(t, map[string][]byte{
+		"rejects": amqptest.RejectedWith("amqp:resource-limit-exceeded"),
+		"blocks":  amqptest.NoAnswer(),
+	}, func(t *testing.T, g *rig, whenFull []byte) {
+		const room = 3 // for the messages of one transaction
+		var taken int
+		g.broker.CutsAfter = func(f amqptest.Frame, fromClient bool) bool {
+			if fromClient && bytes.Contains(f.Body, []byte("\x00\x53\x77\x00\x53\x32")) { // a discharge
+				taken = 0
+			}
+			return false
+		}
+		g.broker.Outcome = func(to string, _ []byte) []byte {
+			if to == "out" {
+				if taken++; taken > room {
+					return whenFull
+				}
+			}
+			return amqptest.Accepted()
+		}
+		g.dialFar()
+		texts := numbered("", 40)
+		g.publish("q", texts...)
+		require.NoError(t, <-g.consumeTx(deadAfter(1), relay))
+		require.Equal(t, texts, g.queued("out"))
+		require.Equal(t, texts, g.calls())
+		require.EqualValues(t, len(texts), g.Status().Sent+g.Status().NotSent)
+	})
+}
+
+func TestConsumeTxGivesUpOneOfIdenticalMessagesForOneRefusal(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		refused := false
+		g.broker.Commit = func([][]byte) []byte {
+			if refused {
+				return amqptest.Accepted()
+			}
+			refused = true
+			return amqptest.RejectedWith("amqp:transaction:rollback")
+		}
+		g.dialFar()
+		g.publish("q", slices.Repeat([]string{"a/tick"}, 5)...)
+		require.NoError(t, <-g.consumeTx(deadAfter(1), relay))
+		require.Len(t, g.queued("dead"), 1)
+		require.Len(t, g.queued("out"), 4)
+	})
+}
+
+func TestConsumeTxHandlesALookAlikeOfACommitInDoubt(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		g.broker.Commit = func([][]byte) []byte { return amqptest.NoAnswer() }
+		g.dial()
+		g.publish("q", "tick")
+		ended := g.consumeTx(deadAfter(1), relay)
+		g.broker.Commit = nil
+		g.broker.Detach(amqptest.Coordinator)
+		time.Sleep(time.Second)
+		g.publish("q", "tick")
+		require.NoError(t, <-ended)
+		require.Equal(t, []string{"tick", "tick"}, g.queued("out"))
+	})
+}
+
+func TestConsumeTxGivesUpAMessageWithTooManyDestinations(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		g.broker.Sessions = 4
+		g.dial()
+		g.publish("q", "1", "wide", "3")
+		require.NoError(t, <-g.consumeTx(deadAfter(1), func(ctx context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+			if textIn(v) == "wide" {
+				return sending("x", "a", "b", "c")(tx)
+			}
+			return relay(ctx, tx, v)
+		}))
+		require.Equal(t, []string{"1", "3"}, g.queued("out"))
+		require.Equal(t, []string{"wide"}, g.queued("dead"))
+		require.Contains(t, g.stored("dead")[0].ApplicationProperties["DeadLetterReason"], "too few sessions")
+	})
+}
+
+func TestConsumeTxEndsIfDeclaresAreRefused(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		g.outcomeAt(amqptest.Coordinator, amqptest.RejectedWith("amqp:not-implemented"))
+		g.dial()
+		g.publish("q", "1")
+		require.ErrorIs(t, <-g.consumeTx(deadAfter(1), relay), amqpjms.ErrUnsupported)
+		require.Equal(t, []string{"1"}, g.queued("q"))
+	})
+}
