@@ -75,6 +75,7 @@ type Client struct {
 	endpoints  []endpoint.Endpoint // those of the URLs, and then the backups that a broker has named
 	configured int                 // how many are from URLs
 	reached    endpoint.Endpoint   // of conn, after any redirects
+	prefixed   bool                // a path is first tried with rabbitPrefix
 
 	// Close first ends consuming and then, when the handlers have finished, life.
 	life, consuming context.Context

@@ -52,6 +52,7 @@ func (c *Client) configure(first string, o ClientOptions) error {
 		o.DialContext = new(net.Dialer).DialContext
 	}
 	c.options, c.log = o, cmp.Or(o.Logger, slog.Default())
+	c.prefixed = o.Peer == Peer{} || o.Peer.prefixesVirtualHosts()
 	switch {
 	case o.Conn.ContainerID != o.ClientID:
 		return invalid("client id", quote(o.ClientID), "differs from Conn.ContainerID (ClientOptions.ClientID)")
@@ -218,12 +219,8 @@ func (c *Client) enter(ctx context.Context, e endpoint.Endpoint) (*connection, e
 // A broker names its product after it has got that name, so a wrong guess costs a second connection.
 // One with the wrong form is never used: it may be in the default virtual host.
 func (c *Client) enterByPath(ctx context.Context, e endpoint.Endpoint) (*connection, error) {
-	guess := cmp.Or(c.options.Peer, RabbitMQ())
-	if last := c.last(); last != nil {
-		guess = last.peer
-	}
 	var failure error
-	for _, prefixed := range []bool{guess.prefixesVirtualHosts(), !guess.prefixesVirtualHosts()} {
+	for _, prefixed := range []bool{c.prefixed, !c.prefixed} {
 		name := e.VirtualHost
 		if prefixed {
 			name = rabbitPrefix + name
@@ -232,6 +229,9 @@ func (c *Client) enterByPath(ctx context.Context, e endpoint.Endpoint) (*connect
 		identified := err == nil || answer.peer.hasProduct()
 		switch {
 		case !answer.asked, identified && answer.peer.prefixesVirtualHosts() == prefixed:
+			if err == nil {
+				c.prefixed = prefixed
+			}
 			return k, err
 		case err == nil:
 			k.close()
@@ -252,6 +252,18 @@ type greeting struct {
 	peer  Peer // zero if unknown
 }
 
+// identify returns the peer whose form of a virtual host a broker needs: the product that it names,
+// or else ClientOptions.Peer.
+func (c *Client) identify(properties map[string]any) Peer {
+	if detected, known := DetectPeer(properties); known {
+		return detected
+	}
+	if properties["product"] == productRabbitMQ { // of a version that DetectPeer does not know
+		return RabbitMQ()
+	}
+	return c.options.Peer
+}
+
 // open makes one connection, with hostName in its open frame.
 func (c *Client) open(ctx context.Context, e endpoint.Endpoint, hostName string) (_ *connection, answer greeting, err error) {
 	o := c.options.Conn
@@ -267,8 +279,7 @@ func (c *Client) open(ctx context.Context, e endpoint.Endpoint, hostName string)
 	o.HostName = hostName
 	conn, err := amqp.NewConn(goamqp.HideDeadline(ctx), t, &o)
 	if err == nil {
-		detected, _ := DetectPeer(conn.Properties())
-		answer = greeting{asked: true, peer: detected}
+		answer = greeting{asked: true, peer: c.identify(conn.Properties())}
 		var roundTrip time.Duration
 		if roundTrip, err = confirm(ctx, conn); err == nil {
 			k := newConnection(c, e, conn, t)

@@ -69,6 +69,15 @@ func TestClientTakesConnectionString(t *testing.T) {
 	})
 }
 
+// hostNames returns the host name of each login, joined with spaces.
+func (g *rig) hostNames() string {
+	var names []string
+	for _, login := range g.broker.Logins() {
+		names = append(names, login.Hostname)
+	}
+	return strings.Join(names, " ")
+}
+
 func TestClientNamesVirtualHost(t *testing.T) {
 	type row struct {
 		product, suffix string
@@ -87,12 +96,32 @@ func TestClientNamesVirtualHost(t *testing.T) {
 		require.NoError(t, g.dialURL(rigURL+row.suffix))
 		g.broker.Cut()
 		time.Sleep(time.Second)
-		var names []string
-		for _, login := range g.broker.Logins() {
-			names = append(names, login.Hostname)
-		}
-		require.Equal(t, row.want, strings.Join(names, " "))
+		require.Equal(t, row.want, g.hostNames())
 		require.Equal(t, row.warns, strings.Contains(g.logs.String(), "default virtual host"))
+	})
+}
+
+func TestClientNamesVirtualHostAtUndetectedRabbitMQ(t *testing.T) {
+	type row struct {
+		product, version string
+		peer             amqpjms.Peer
+	}
+	withRigs(t, map[string]row{
+		"no product":            {peer: amqpjms.RabbitMQ()},
+		"no version":            {"RabbitMQ", "", amqpjms.RabbitMQ()},
+		"version 5":             {"RabbitMQ", "5.0.0", amqpjms.RabbitMQ()},
+		"version 5 and no Peer": {product: "RabbitMQ", version: "5.0.0"},
+	}, func(t *testing.T, g *rig, row row) {
+		g.broker.Product, g.options.Peer = row.product, row.peer
+		g.broker.Greet = greetAll(amqptest.Greeting{Properties: map[string][]byte{"version": wire.AppendString(nil, row.version)}})
+		require.NoError(t, g.dialURL(rigURL+"/shop"))
+		g.broker.Cut()
+		time.Sleep(time.Second)
+		require.Equal(t, "vhost:shop vhost:shop", g.hostNames())
+
+		require.NoError(t, g.Close(t.Context()))
+		require.NoError(t, g.dialURL(rigURL+"?amqp.vhost=shop"))
+		require.Contains(t, g.logs.String(), "default virtual host")
 	})
 }
 
