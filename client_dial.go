@@ -86,9 +86,10 @@ func (c *Client) addURL(text string, o *ClientOptions) error {
 }
 
 // connect tries each endpoint once, from first on. They share the time that ctx has left. The error
-// matches ErrUnauthorized only if all of them refuse the credentials.
+// matches ErrUnauthorized only if all those of the URLs refuse the credentials: a backup is often down.
 func (c *Client) connect(ctx context.Context, first int) (*connection, error) {
 	var errs []error
+	refusals := 0
 	for n := range c.endpoints {
 		i, limit := (first+n)%len(c.endpoints), connectLimit
 		if deadline, ok := ctx.Deadline(); ok {
@@ -100,12 +101,16 @@ func (c *Client) connect(ctx context.Context, first int) (*connection, error) {
 		if err == nil {
 			return conn, nil
 		}
-		// The broker that has the client id also has its subscriptions.
+		// The broker that has the client id also has its subscriptions, and takes the credentials.
 		if errs = append(errs, err); errors.Is(err, errClientIDInUse) {
+			refusals = 0
 			break
 		}
+		if i < c.configured && errors.Is(err, ErrUnauthorized) {
+			refusals++
+		}
 	}
-	if slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, ErrUnauthorized) }) {
+	if refusals < c.configured {
 		for i, err := range errs {
 			errs[i] = inconclusive(err)
 		}

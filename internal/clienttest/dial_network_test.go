@@ -237,6 +237,40 @@ func TestClientGoesToBackupOnlyIfAllowed(t *testing.T) {
 	})
 }
 
+func TestClientEndsAfterRefusalUnlessBackupTakesPassword(t *testing.T) {
+	type row struct {
+		backup func(*rig)
+		ends   bool
+	}
+	withRigs(t, map[string]row{
+		"backup is down": {ends: true, backup: func(g *rig) {
+			first := g.options.DialContext
+			g.options.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+				if address == secondAddress {
+					return nil, errors.New("the backup is passive")
+				}
+				return first(ctx, network, address)
+			}
+		}},
+		"backup accepts": {backup: func(g *rig) { g.secondBroker() }},
+		"backup has the client id": {backup: func(g *rig) {
+			g.secondBroker().UniqueIDs = true
+			other := must(amqpjms.Dial(g.t.Context(), rigURL+":2", &g.options))
+			time.AfterFunc(time.Minute, func() { _ = other.Close(g.t.Context()) })
+		}},
+	}, func(t *testing.T, g *rig, row row) {
+		row.backup(g)
+		g.broker.Greet = greetAll(namingBackup())
+		g.options.Follow = func(string) bool { return true }
+		g.dial()
+		g.broker.Password = "changed"
+		g.broker.Cut()
+		time.Sleep(2 * time.Minute)
+		require.Equal(t, !row.ends, g.Connected())
+		require.Equal(t, row.ends, errors.Is(g.sendText("q", "1"), amqpjms.ErrUnauthorized))
+	})
+}
+
 func TestClientKeepsPasswordWithinTLS(t *testing.T) {
 	type row struct {
 		greeting amqptest.Greeting
