@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"math"
 	"net"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -299,6 +300,10 @@ func (c *Client) open(ctx context.Context, e endpoint.Endpoint, hostName string)
 		return nil, answer, fmt.Errorf("%w at %s: %w", ErrUnauthorized, e.Address(), err)
 	case errors.As(err, &remote) && fmt.Sprint(remote.Info["invalid-field"]) == "container-id":
 		return nil, answer, fmt.Errorf("%w at %s: %w", errClientIDInUse, e.Address(), err)
+	case errors.Is(err, context.DeadlineExceeded) && !answer.asked && !e.Secure:
+		err = fmt.Errorf("no AMQP handshake (check the port, and whether it needs amqps instead of amqp): %w", err)
+	case o.IdleTimeout > 0 && strings.HasSuffix(err.Error(), os.ErrDeadlineExceeded.Error()): // go-amqp hides the cause
+		err = fmt.Errorf("no answer in time (ClientOptions.Conn.IdleTimeout is %v): %w", o.IdleTimeout, err)
 	}
 	answer.asked = ctx.Err() == nil
 	return nil, answer, fmt.Errorf("amqpjms: connect to %s: %w", e.Address(), err)

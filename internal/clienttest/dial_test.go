@@ -65,6 +65,35 @@ func TestClientDialFailsIfNoURLAnswers(t *testing.T) {
 	})
 }
 
+func TestClientExplainsSilentPort(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
+			here, there := net.Pipe()
+			go func() { _, _ = io.Copy(io.Discard, there) }()
+			return here, nil
+		}
+		err := g.dialURL(rigURL)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.ErrorContains(t, err, "check the port, and whether it needs amqps")
+	})
+}
+
+// A distantConn takes a millisecond for each read.
+type distantConn struct{ net.Conn }
+
+func (c distantConn) Read(b []byte) (int, error) {
+	time.Sleep(time.Millisecond)
+	return c.Conn.Read(b)
+}
+
+func TestClientExplainsShortIdleTimeout(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.options.Conn.IdleTimeout = 30000
+		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) { return distantConn{g.broker.Dial()}, nil }
+		require.ErrorContains(t, g.dialURL(rigURL), "Conn.IdleTimeout is 30µs")
+	})
+}
+
 func TestClientDialWaitsForClientID(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.broker.UniqueIDs = true
