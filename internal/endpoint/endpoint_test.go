@@ -73,15 +73,24 @@ func invalidURLs() map[string]string {
 		"amqp://h/%ff":                 "UTF-8",
 		"amqp://h/a?amqp.vhost=b":      "one virtual host",
 		"failover:(amqp://u:hunter2@h": "want failover:(",
+		`"amqp://u:hunter2@h"`:         "without quotes",
+		"'failover:(amqp://h)'":        "without quotes",
+		"(amqp://a,amqp://b)":          "failover:(URL,URL)",
+		"amqp://h?failover.randomize=": "remove it",
 
 		"amqp://h?jms.password=hunter2":                  "without a user",
 		"amqp://u:p@h?jms.password=hunter2":              "contradicts",
-		"amqp://u@h?jms.password=a&hunter2=":             "NAME=VALUE",
+		"amqp://u@h?jms.password=a&hunter2=":             "after the password",
 		"amqp://u@h?jms.password=a&amqp.idleTimeout=1":   "option amqp.idleTimeout",
 		"amqp://u@h?jms.clientID=a;jms.password=hunter2": "& before",
 		"Endpoint=sb://h/;hunter2=":                      "part 2",
 		"Endpoint=sb://h/SharedAccessKey=hunter2":        "want Endpoint=",
 		"Endpoint=sb://h/;SharedAccessSignature=hunter2": "part 2",
+
+		"failover:(amqp://u@h?heartbeat=1)?jms.password=hunter2":     "option heartbeat",
+		"amqp://u@h?jms.password=hunter2&jms.clientID=c&heartbeat=1": "option heartbeat",
+		"failover:(amqp://u@h?jms.password=a)?hunter2=)":             "after the password",
+		"amqp://u@h/&jms.password=a?hunter2=":                        "after the password",
 	}
 }
 
@@ -135,10 +144,11 @@ func FuzzParseHidesPassword(f *testing.F) {
 		password := before + "hunter2" + after
 		for _, form := range []string{
 			"amqp://u:%s@h", "amqp://a,amqp://u:%s@h/v", "failover:(amqp://u:%s@h,amqp://b)?jms.clientID=c",
-			"amqp://u@h?jms.password=%s", "Endpoint=sb://h/;SharedAccessKeyName=u;SharedAccessKey=%s",
+			"amqp://u@h?jms.password=%s", "failover:(amqp://u@h?jms.password=%s)", "failover:(amqp://u@h)?jms.password=%s",
+			"Endpoint=sb://h/;SharedAccessKeyName=u;SharedAccessKey=%s",
 		} {
 			// A password that spells out a further URL or option cannot be told from one.
-			if strings.Contains(password, "://") || strings.Contains(before, ".") && strings.Contains(before, "&") {
+			if strings.Contains(password, "://") || strings.Contains(before, ".") && strings.ContainsAny(before, "&?") {
 				password = url.QueryEscape(password)
 			}
 			all, err := Parse(fmt.Sprintf(form, password))

@@ -72,7 +72,7 @@ func cutFailover(text string) (list string, shared options, err error) {
 			return "", nil, errors.New("want failover:(URL,URL)[?OPTIONS]")
 		}
 	}
-	return list, shared, shared.read(query)
+	return list, shared, shared.read(list, query)
 }
 
 // parseURL returns an endpoint for each host of a URL, whose options it adds to o.
@@ -83,6 +83,8 @@ func parseURL(text string, o options) ([]Endpoint, error) {
 	switch {
 	case !ok || colon == (scheme == ""):
 		return nil, errSyntax
+	case strings.ContainsAny(scheme, `"'(`):
+		return nil, errors.New("want a URL without quotes, or a list as URL,URL or failover:(URL,URL)")
 	case !e.setScheme(scheme):
 		return nil, errScheme
 	}
@@ -91,7 +93,7 @@ func parseURL(text string, o options) ([]Endpoint, error) {
 	if strings.Contains(authority, "#") || strings.ContainsAny(path, "@#") {
 		return nil, errAt
 	}
-	err := o.read(query)
+	err := o.read(authority+"/"+path, query)
 	if err != nil {
 		return nil, err
 	}
@@ -117,20 +119,24 @@ func parseURL(text string, o options) ([]Endpoint, error) {
 // options are the decoded options of a URL, by name.
 type options map[string]string
 
-// read adds the options of a query.
-func (o options) read(query string) error {
+// read adds the options of a query. What follows a password, in the query or in the text before it,
+// may be the rest of that password, so an error names it only if it looks like an option of Qpid JMS.
+func (o options) read(before, query string) error {
 	if strings.ContainsAny(query, "@#") {
 		return errAt
 	}
+	afterPassword := strings.Contains(before, optionPassword)
 	for pair := range strings.FieldsFuncSeq(query, func(r rune) bool { return r == '&' }) {
 		name, encoded, paired := strings.Cut(pair, "=")
-		_, afterPassword := o[optionPassword] // then this may be the rest of it
-		if !paired || !optionName.MatchString(name) || afterPassword && !qpidName.MatchString(name) {
-			return errors.New("has an unsupported or malformed option: want NAME=VALUE, with the value percent-encoded")
+		if afterPassword && !qpidName.MatchString(name) {
+			return errors.New("has an unsupported option after the password: remove it, or percent-encode the password")
+		}
+		if !paired || !optionName.MatchString(name) {
+			return errors.New("has a malformed option: want NAME=VALUE, with the value percent-encoded")
 		}
 		key := strings.TrimPrefix(name, "failover.nested.")
 		if key != optionClientID && key != optionUser && key != optionPassword && key != optionHostName {
-			return fmt.Errorf("unsupported option %s: want only %s, %s, %s or %s; set the rest in ClientOptions and ConsumeOptions", name, optionClientID, optionUser, optionPassword, optionHostName)
+			return fmt.Errorf("unsupported option %s: want only %s, %s, %s or %s; remove it, and see docs/from-jms.md for what replaces it", name, optionClientID, optionUser, optionPassword, optionHostName)
 		}
 		// After a wrong separator, a value that gets logged would hold the next option.
 		value, err := url.QueryUnescape(encoded)
@@ -140,6 +146,7 @@ func (o options) read(query string) error {
 		if err := o.set(key, value); err != nil {
 			return err
 		}
+		afterPassword = key == optionPassword
 	}
 	return nil
 }
