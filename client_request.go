@@ -23,7 +23,7 @@ import (
 // [ErrOutcomeUnknown]: the responder may have acted.
 func (c *Client) Request(ctx context.Context, p Producer, m *Message) (View, error) {
 	if m == nil {
-		return View{}, notSent(p.Destination, errNilMessage())
+		return View{}, c.notRequested(p, errNilMessage())
 	}
 	request, id := *m, cmp.Or(m.MessageID, NewID())
 	if !p.NoMessageID {
@@ -33,7 +33,7 @@ func (c *Client) Request(ctx context.Context, p Producer, m *Message) (View, err
 	ids := slices.Compact([]ID{request.CorrelationID, id})
 	for _, id := range ids {
 		if _, used := c.requests.LoadOrStore(id, true); used {
-			return View{}, notSent(p.Destination, invalid("correlation id", quote(id.String()), "already in flight in another request"))
+			return View{}, c.notRequested(p, invalid("correlation id", quote(id.String()), "already in flight in another request"))
 		}
 		defer c.requests.Delete(id)
 	}
@@ -61,6 +61,13 @@ func (c *Client) Request(ctx context.Context, p Producer, m *Message) (View, err
 	return v, noReply(p.Destination, err)
 }
 
+// notRequested counts a request that fails before Client.send can count it, and returns its error.
+func (c *Client) notRequested(p Producer, err error) error {
+	err = notSent(p.Destination, err)
+	c.sends.add(1, err)
+	return err
+}
+
 func noReply(from Destination, err error) error {
 	if err == nil {
 		return nil
@@ -74,7 +81,7 @@ func (c *Client) requestBySelector(ctx context.Context, p Producer, m *Message, 
 	for _, id := range ids {
 		selector, err := c.Peer().ReplySelector(id)
 		if err != nil {
-			return View{}, notSent(p.Destination, err)
+			return View{}, c.notRequested(p, err)
 		}
 		selectors = append(selectors, selector)
 	}
@@ -112,7 +119,7 @@ func (c *Client) requestBySelector(ctx context.Context, p Producer, m *Message, 
 	case errors.Is(err, ErrNotSent):
 		return View{}, err
 	}
-	return View{}, notSent(p.Destination, err)
+	return View{}, c.notRequested(p, err)
 }
 
 // Reply sends m to the reply-to of a request, with its delivery mode and priority, and with the
@@ -126,7 +133,8 @@ func (c *Client) Reply(ctx context.Context, request View, m *Message) error {
 		c.sends.add(1, err)
 		return err
 	}
-	if err = c.sendReply(ctx, p, &reply); err == nil || !c.isGone(err, p.Destination) {
+	err = c.sendReply(ctx, p, &reply)
+	if c.sends.add(1, err); err == nil || !c.isGone(err, p.Destination) {
 		return err
 	}
 	c.logDroppedReply(ctx, err)
@@ -155,14 +163,17 @@ func (c *Client) logDroppedReply(ctx context.Context, err error) {
 // without a connection does not count against a requester.
 func (c *Client) sendReply(ctx context.Context, p Producer, m *Message) error {
 	to := p.Destination
+	deliver := func(ctx context.Context) error {
+		return c.deliver(ctx, to, messageEncoder(ctx, p, m, time.Now(), new(Stamp)))
+	}
 	for to.Kind.IsTemporary() {
 		k, err := c.connection(ctx)
 		if err != nil {
-			break // sendMessage fails likewise, and counts that
+			break // deliver fails likewise
 		}
 		trial := 250*time.Millisecond + 4*k.roundTrip // enough to attach and send
 		stuck := k.requesters.Do(ctx, to, trial, func(ctx context.Context) pace.Result {
-			switch _, err = c.sendMessage(ctx, p, m); {
+			switch err = deliver(ctx); {
 			case err == nil:
 				return pace.Taken
 			case errors.As(err, new(*ValueError)), errors.Is(err, ErrUnsupported), c.isGone(err, to):
@@ -179,8 +190,7 @@ func (c *Client) sendReply(ctx context.Context, p Producer, m *Message) error {
 			return err
 		}
 	}
-	_, err := c.sendMessage(ctx, p, m)
-	return err
+	return deliver(ctx)
 }
 
 // stuckError explains the error of a send to a stuck destination.

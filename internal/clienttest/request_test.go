@@ -124,6 +124,32 @@ func TestClientRequestNeedsFeature(t *testing.T) {
 		err := <-g.request(&amqpjms.Message{ReplyTo: replyTo})
 		requireFate(t, err, amqpjms.ErrNotSent)
 		require.ErrorIs(t, err, amqpjms.ErrUnsupported)
+		require.EqualValues(t, 1, g.Status().NotSent)
+	})
+}
+
+func TestClientCountsFailedRequestOnce(t *testing.T) {
+	type row struct {
+		message *amqpjms.Message
+		prepare func(*rig)
+	}
+	replyTo := &amqpjms.Message{ReplyTo: amqpjms.Queue.Named("replies")}
+	withID := &amqpjms.Message{CorrelationID: amqpjms.NewID()}
+	refusing := func(address string) func(*rig) {
+		return func(g *rig) { g.answer(address, amqptest.Answer{Refuse: "amqp:not-found"}) }
+	}
+	withRigs(t, map[string]row{
+		"nil message":                {nil, func(*rig) {}},
+		"id in flight":               {withID, func(g *rig) { g.request(withID) }},
+		"no connection":              {&amqpjms.Message{}, (*rig).crash},
+		"no connection for reply-to": {replyTo, (*rig).crash},
+		"reply-to is refused":        {replyTo, refusing("replies")},
+		"request is refused":         {replyTo, refusing("q")},
+	}, func(t *testing.T, g *rig, row row) {
+		g.dial()
+		row.prepare(g)
+		requireFate(t, <-g.request(row.message), amqpjms.ErrNotSent)
+		require.EqualValues(t, 1, g.Status().NotSent)
 	})
 }
 
@@ -303,5 +329,6 @@ func TestClientReplyWaitsThroughOutage(t *testing.T) {
 		g.down.Store(false)
 		require.NoError(t, <-result)
 		require.Len(t, g.stored("alive"), 1)
+		require.Equal(t, amqpjms.Status{Address: "127.0.0.1:5672", Reconnects: 1, Sent: 1}, g.Status())
 	})
 }
