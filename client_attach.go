@@ -65,7 +65,8 @@ func (c *Client) claim(from Consumer, exclusive bool) (n int, release func(), er
 	switch {
 	case from.ClientID != "" && from.ClientID != c.options.ClientID:
 		return 0, nil, invalid("client id", quote(from.ClientID), "not that of the connection (ClientOptions.ClientID)")
-	case from.Durable && !from.Shared && c.options.ClientID == "":
+	case from.Durable && !from.Shared && c.options.ClientID == "" &&
+		from.Destination.Kind == Topic && from.Subscription != "": // or else Consumer.Link names the mistake
 		return 0, nil, invalid("subscription", quote(from.Subscription), "no client id (ClientOptions.ClientID): a durable subscription could not be found again")
 	case from.Destination.isDynamic():
 		return 0, nil, invalid("consumer", from.Destination.Kind.String(), "no name that a sender could learn: use Client.Request")

@@ -124,6 +124,8 @@ func TestClientChecksConsumer(t *testing.T) {
 		g.dial()
 		for want, from := range map[string]amqpjms.Consumer{
 			"no client id (ClientOptions.ClientID)": newsSubscriber(),
+			"needs a topic":                         {Destination: amqpjms.Queue.Named("q"), Durable: true},
+			"no name (Consumer.Subscription)":       {Destination: amqpjms.Topic.Named("news"), Durable: true},
 			"not that of the connection":            {Destination: amqpjms.Queue.Named("q"), ClientID: "other"},
 			"use Client.Request":                    {Destination: amqpjms.Destination{Kind: amqpjms.TemporaryQueue}},
 			"Consumer.AnySelector":                  {Destination: amqpjms.Queue.Named("q"), Selector: "n =="},
