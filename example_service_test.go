@@ -540,7 +540,46 @@ func ExampleMessage_bodies() {
 	asMap := &amqpjms.Message{Body: body}
 
 	fmt.Println(asJSON.Body.Kind(), asBytes.Body.Kind(), asMap.Body.Kind())
-	// Output: TextMessage BytesMessage MapMessage
+
+	_, err = amqpjms.MapBody(map[string]any{"order": order})
+	fmt.Println("a nested map is refused:", err != nil)
+	// Output:
+	// TextMessage BytesMessage MapMessage
+	// a nested map is refused: true
+}
+
+// These handlers for Client.Consume read bytes and a map.
+func ExampleView_Map_handlers() {
+	readBytes := func(_ context.Context, v amqpjms.View) error {
+		data, err := v.Bytes()
+		if err != nil {
+			return amqpjms.Permanent(err)
+		}
+		_, err = fmt.Printf("%x\n", data)
+		return err
+	}
+	readMap := func(_ context.Context, v amqpjms.View) error {
+		order, err := v.Map()
+		if err != nil {
+			return amqpjms.Permanent(err)
+		}
+		quantity, err := amqpjms.ValueOf("quantity", order["quantity"]).Long()
+		if err != nil {
+			return amqpjms.Permanent(err)
+		}
+		_, err = fmt.Println(quantity, order["article"])
+		return err
+	}
+
+	asBytes := amqp.NewMessage([]byte{0xca, 0xfe})
+	asMap := &amqp.Message{Value: map[string]any{"article": "apples", "quantity": int32(3)}, Annotations: amqp.Annotations{"x-opt-jms-msg-type": int8(amqpjms.MapMessage)}}
+	ctx, from := context.Background(), amqpjms.Consumer{}
+	if err := errors.Join(readBytes(ctx, from.View(asBytes, time.Now())), readMap(ctx, from.View(asMap, time.Now()))); err != nil {
+		log.Fatal(err)
+	}
+	// Output:
+	// cafe
+	// 3 apples
 }
 
 // A handler is a function of a View, so its unit test needs no broker.
