@@ -249,12 +249,11 @@ func (c *checker) misplaced() {
 		}
 	}
 	c.schedules()
-	for _, name := range []string{"ScheduledEnqueueTimeUtc", "x-delay", "JMSDeliveryTime", "AMQ_SCHEDULED_REPEAT"} {
+	for _, name := range []string{"ScheduledEnqueueTimeUtc", "x-delay", "JMSDeliveryTime"} {
 		property, _ := c.m.find(c.m.ApplicationProperties, wire.String, name, false)
 		if annotation, _ := c.m.Annotation(name); property != nil || annotation != nil {
-			s := schedule{name, property != nil}
 			// live: other brokers' delays: Go to Go
-			c.each(s.place(), notADelay, func(p *Peer) bool { return !p.servesSchedule(s) })
+			c.each(schedule{name, property != nil}.place(), notADelay, func(*Peer) bool { return true })
 		}
 	}
 }
@@ -272,7 +271,7 @@ func (c *checker) schedules() {
 	for _, s := range pending {
 		// live: other brokers' delays: Go to Go, delivery delay by AMQ_SCHEDULED annotations: Go to Go
 		c.each(s.place(), notADelay, func(p *Peer) bool {
-			delayed := delay.form.written() && p.Delay == delay.form || p.servesForm(delay.form)
+			delayed := p.servesForm(delay.form) || !p.hasTestedDelays() && delay.form.written() && p.Delay == delay.form
 			return !delayed && !c.m.mayBeHeld(p, pending, created)
 		})
 	}

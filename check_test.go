@@ -351,6 +351,7 @@ func TestCheck(t *testing.T) {
 		}},
 		{"Classic's delay at Artemis", Artemis(), header + `00 53 74 c1 18 02 a1 13 "AMQ_SCHEDULED_DELAY" 55 05` + body, []string{
 			`property "AMQ_SCHEDULED_DELAY": ActiveMQ Artemis: not a delay: the message is delivered at once`}},
+		{"count of repeats alone", Artemis(), header + `00 53 74 c1 19 02 a1 14 "AMQ_SCHEDULED_REPEAT" 55 03` + body, nil},
 		{"Classic's delay of 0", Artemis(), header + `00 53 74 c1 18 02 a1 13 "AMQ_SCHEDULED_DELAY" 55 00` + body, nil},
 		{"schedule beside a served delay", Artemis(), header + `00 53 72 c1 30 04 a3 13 "x-opt-delivery-time" 55 05 a3 13 "x-opt-delivery-cron" a1 01 "*"` + body, nil},
 		{"truncated properties", Artemis(), header + `00 53 73 c0 02 01 a1` + body, []string{
@@ -1117,6 +1118,8 @@ func TestCheckReportsScheduleUnlessADelayHoldsTheMessage(t *testing.T) {
 		"later time":          {Artemis(), amqp.Annotations{"x-opt-delivery-time": int64(2000)}, false},
 		"past time":           {Artemis(), amqp.Annotations{"x-opt-delivery-time": int64(500)}, true},
 		"delay of 0":          {Artemis(), amqp.Annotations{"x-opt-delivery-delay": int64(0)}, true},
+		"ignored form":        {Peer{Product: productBrokerJ, Delay: DelayRelative}, amqp.Annotations{"x-opt-delivery-delay": int64(5)}, true},
+		"unknown peer's form": {Peer{Delay: DelayRelative}, amqp.Annotations{"x-opt-delivery-delay": int64(5)}, false},
 		"Broker-J's own time": {BrokerJ(), amqp.Annotations{"x-qpid-not-valid-before": int64(2000)}, false},
 	} {
 		problems, err := CheckMessage(&amqp.Message{Annotations: row.delay, Properties: &amqp.MessageProperties{CreationTime: &created},

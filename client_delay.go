@@ -3,6 +3,7 @@ package amqpjms
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -25,21 +26,41 @@ func isDelayed(encoded []byte) bool {
 	return err != nil || !delay.Due(now) // Classic converts a delay of the wrong type
 }
 
-// checkSchedules returns an error if an encoded message has schedules, and the broker serves none of them.
-func (k *connection) checkSchedules(ctx context.Context, encoded []byte) error {
+// hasOwnSchedule reports whether an encoded message waits by a spelling that only this broker may serve.
+func (k *connection) hasOwnSchedule(encoded []byte) bool {
+	var m RawMessage
+	return m.Parse(encoded) == nil && m.mayBeHeld(&k.broker, nil, time.Now().UnixMilli())
+}
+
+// checkSchedules returns an error if an encoded message has schedules, and the broker serves neither one of
+// them nor the producer's delay. delayed says whether there is such a delay.
+func (k *connection) checkSchedules(ctx context.Context, encoded []byte, delayed bool) error {
+	served := k.broker.servesForm(k.peer.Delay)
+	if delayed && (served || k.client.options.AssumeScheduler) {
+		return nil
+	}
 	var m RawMessage
 	if err := m.Parse(encoded); err != nil {
 		return err
 	}
 	now := time.Now().UnixMilli()
-	switch pending := m.schedules(now); {
+	pending := m.schedules(now)
+	if delayed { // this property is then the producer's delay, which is left to warnOfDelay
+		pending = slices.DeleteFunc(pending, func(s schedule) bool { return s == schedule{propertyScheduledDelay, true} })
+	}
+	refuse := func(advice string) error {
+		why := k.broker.Product + " would ignore it and deliver at once" + advice
+		return &ValueError{What: pending[0].section(), Value: quote(pending[0].name), Err: ErrUnsupported.because(why)}
+	}
+	switch {
 	case len(pending) == 0 || !k.broker.hasTestedDelays():
 	case !m.mayBeHeld(&k.broker, pending, now):
-		why := k.broker.Product + " would ignore it and deliver at once"
-		if k.peer.Delay.written() {
-			why += ": use Producer.DeliveryDelay"
+		if served {
+			return refuse(": use Producer.DeliveryDelay")
 		}
-		return &ValueError{What: pending[0].section(), Value: quote(pending[0].name), Err: ErrUnsupported.because(why)}
+		return refuse("")
+	case k.broker.skipsKnownJobs() && !m.traces().job().IsNull():
+		return refuse(": remove the property " + propertyJobID)
 	case k.probes:
 		return k.checkScheduler(ctx)
 	}

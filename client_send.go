@@ -75,7 +75,7 @@ func (c *Client) Forward(ctx context.Context, to Destination, v View) error {
 // encodeForward appends a received message to dst as it is forwarded to the connection's peer.
 func (k *connection) encodeForward(dst []byte, to Destination, v View) ([]byte, error) {
 	b, err := v.appendForward(dst, k.peer, to, time.Now())
-	if err == nil && k.broker.dropsDelayed(to) && isDelayed(b[len(dst):]) {
+	if err == nil && k.broker.dropsDelayed(to) && (isDelayed(b[len(dst):]) || k.hasOwnSchedule(b[len(dst):])) {
 		k.warnOfDelay(to, DelayAbsolute)
 	}
 	return b, err
@@ -172,17 +172,26 @@ func (k *connection) encode(ctx context.Context, dst []byte, p Producer, m *Mess
 	s.MessageID = cmp.Or(m.MessageID, s.MessageID)
 	own := *m
 	own.Properties = withJMSTypes(m.Properties)
-	b, err := Editor{Peer: k.peer}.Append(dst, s, &own)
-	switch {
-	case err != nil:
-	case s.DeliveryDelay > 0:
-		k.warnOfDelay(p.Destination, k.peer.Delay)
-	case namesSchedule(m.Properties) || namesSchedule(m.Annotations):
-		if err := k.checkSchedules(ctx, b[len(dst):]); err != nil {
+	written := s
+	if s.DeliveryDelay <= 0 {
+		written.Peer.Delay = DelayUnset // DelayProperty would remove the application's AMQ_SCHEDULED_DELAY
+	}
+	b, err := Editor{Peer: k.peer}.Append(dst, written, &own)
+	if err != nil {
+		return dst, Stamp{}, err
+	}
+	if namesSchedule(m.Properties) || namesSchedule(m.Annotations) {
+		if err := k.checkSchedules(ctx, b[len(dst):], s.DeliveryDelay > 0); err != nil {
 			return dst, Stamp{}, err
 		}
 	}
-	return b, s, err
+	switch {
+	case s.DeliveryDelay > 0:
+		k.warnOfDelay(p.Destination, k.peer.Delay)
+	case len(m.Annotations) > 0 && k.broker.dropsDelayed(p.Destination) && k.hasOwnSchedule(b[len(dst):]):
+		k.warnOfDelay(p.Destination, DelayAbsolute)
+	}
+	return b, s, nil
 }
 
 func belowMillisecond(d time.Duration) bool { return 0 < d && d < time.Millisecond }

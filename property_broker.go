@@ -100,8 +100,8 @@ type traces struct {
 func (t traces) history(to *Peer, delayed bool) history {
 	h := wasDelivered
 	// Classic's job ids are message ids. Other values are the application's, and stay unless they
-	// would cancel a delay. A command to the scheduler names its job on purpose.
-	if job := t.property(propertyJobID); job.Exists() && !t.property(propertySchedulerAction).Exists() {
+	// would cancel a delay.
+	if job := t.job(); job.Exists() {
 		if id, _ := job.Text(); strings.HasPrefix(id.v, idPrefix) || delayed && to.skipsKnownJobs() {
 			h |= wasScheduled
 		}
@@ -110,6 +110,15 @@ func (t traces) history(to *Peer, delayed bool) history {
 		h |= wasUnpacked
 	}
 	return h
+}
+
+// job returns the message's scheduledJobId. It is absent for a command to the scheduler, which names its
+// job on purpose.
+func (t traces) job() Value {
+	if job := t.property(propertyJobID); job.Exists() && !t.property(propertySchedulerAction).Exists() {
+		return job
+	}
+	return Value{}
 }
 
 // damaged reports whether a BytesMessage holds other bytes than its sender wrote. Artemis inflates

@@ -2,6 +2,7 @@ package clienttest
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -64,11 +65,13 @@ func TestClientRefusesIgnoredSchedule(t *testing.T) {
 	type entries = []amqpjms.Entry
 	entry := func(name string, value any) entries { return entries{{Name: name, Value: value}} }
 	cron, cronAnnotation := entry("AMQ_SCHEDULED_CRON", "0 3 * * *"), entry("x-opt-delivery-cron", "0 3 * * *")
+	delay, job := entry("AMQ_SCHEDULED_DELAY", 5000), entry("scheduledJobId", "7")
 	later := entry("_AMQ_SCHED_DELIVERY", int64(1)<<42)
 	type row struct {
 		product                 string
 		assume                  bool
 		delay                   time.Duration
+		form                    amqpjms.DelayForm
 		properties, annotations entries
 		want                    string
 	}
@@ -95,8 +98,20 @@ func TestClientRefusesIgnoredSchedule(t *testing.T) {
 		"with Broker-J's time":      {product: brokerJProduct, properties: cron, annotations: entry("x-qpid-not-valid-before", int64(1)<<42)},
 		"with Broker-J's past time": {product: brokerJProduct, properties: cron, annotations: entry("x-qpid-not-valid-before", 5), want: "CRON"},
 		"unknown broker":            {properties: cron},
+		"count of repeats alone":    {product: artemisProduct, properties: entry("AMQ_SCHEDULED_REPEAT", 3)},
+
+		"the peer's form, served":       {product: classicProduct, assume: true, form: amqpjms.DelayProperty, properties: delay},
+		"the peer's form, no scheduler": {product: classicProduct, form: amqpjms.DelayProperty, properties: delay, want: "schedulerSupport"},
+		"the peer's form, ignored":      {product: artemisProduct, form: amqpjms.DelayProperty, properties: delay, want: "AMQ_SCHEDULED_DELAY"},
+		"with an ignored annotation":    {product: brokerJProduct, form: amqpjms.DelayRelative, delay: time.Hour, properties: cron, want: "CRON"},
+		"with an ignored property":      {product: artemisProduct, form: amqpjms.DelayProperty, delay: time.Hour, properties: cron, want: "CRON"},
+		"with a plugin's form":          {product: brokerJProduct, assume: true, form: amqpjms.DelayRelative, delay: time.Hour, properties: cron},
+		"due, with an ignored form":     {product: artemisProduct, form: amqpjms.DelayProperty, delay: time.Hour, properties: entry("_AMQ_SCHED_DELIVERY", 5)},
+		"application's job id":          {product: classicProduct, assume: true, properties: slices.Concat(cron, job), want: "scheduledJobId"},
+		"command to the scheduler":      {product: classicProduct, assume: true, properties: slices.Concat(cron, job, entry("AMQ_SCHEDULER_ACTION", "REMOVE"))},
 	}, func(t *testing.T, g *rig, row row) {
-		g.broker.Product, g.options.AssumeScheduler = row.product, row.assume
+		g.broker.Product, g.options.AssumeScheduler, g.options.Peer.Delay = row.product, row.assume, row.form
+		g.options.Peer.TemporaryQueues = row.form != amqpjms.DelayUnset // for the test of the scheduler
 		if row.product == "RabbitMQ" { // which is not detected without a version
 			g.options.Peer = amqpjms.RabbitMQ()
 		}
@@ -106,6 +121,9 @@ func TestClientRefusesIgnoredSchedule(t *testing.T) {
 		_, err := g.Send(t.Context(), p, m)
 		if row.want == "" {
 			require.NoError(t, err)
+			if row.form == amqpjms.DelayProperty {
+				require.Contains(t, g.stored("q")[0].ApplicationProperties, "AMQ_SCHEDULED_DELAY")
+			}
 			return
 		}
 		requireFate(t, err, amqpjms.ErrNotSent)
@@ -113,6 +131,9 @@ func TestClientRefusesIgnoredSchedule(t *testing.T) {
 		require.ErrorContains(t, err, row.want)
 		require.Empty(t, g.stored("q"))
 
+		if row.form != amqpjms.DelayUnset { // Forward checks the peer's own form as a delay
+			return
+		}
 		var received amqp.Message
 		require.NoError(t, received.UnmarshalBinary(must(amqpjms.Editor{}.Append(nil, amqpjms.Stamp{}, m))))
 		require.NoError(t, g.Forward(t.Context(), p.Destination, viewAsReceived(&received)), "Forward passes a schedule on")
@@ -125,6 +146,7 @@ func TestClientWarnsOfDoubtfulTimes(t *testing.T) {
 		to              amqpjms.Destination
 		ttl, delay      time.Duration
 		form            amqpjms.DelayForm
+		notBefore       int64
 		assume, forward bool
 		text            string
 		want            int // on two connections
@@ -134,6 +156,9 @@ func TestClientWarnsOfDoubtfulTimes(t *testing.T) {
 		"delay to a topic":     {to: topic, delay: time.Second, text: hold, want: 2},
 		"forwarded delay":      {to: topic, delay: time.Hour, forward: true, text: hold, want: 2},
 		"forwarded when due":   {to: topic, forward: true, text: hold},
+		"Broker-J's time":      {to: topic, notBefore: 1 << 42, text: hold, want: 2},
+		"that time forwarded":  {to: topic, notBefore: 1 << 42, forward: true, text: hold, want: 2},
+		"that time when past":  {to: topic, notBefore: 5, text: hold},
 		"scheduler assumed":    {to: topic, delay: time.Second, assume: true, text: hold},
 		"no delay":             {to: topic, text: hold},
 		"delay to a queue":     {to: queue, delay: time.Second, text: "delay"},
@@ -150,11 +175,15 @@ func TestClientWarnsOfDoubtfulTimes(t *testing.T) {
 				g.down.Store(false)
 			}
 			p := amqpjms.Producer{Peer: amqpjms.BrokerJ(), Destination: row.to, TimeToLive: row.ttl, DeliveryDelay: row.delay}
-			if m := new(amqp.Message); row.forward {
+			m, text := new(amqp.Message), amqpjms.NewText("1")
+			if name := "x-qpid-not-valid-before"; row.notBefore != 0 {
+				m.Annotations, text.Annotations = amqp.Annotations{name: row.notBefore}, []amqpjms.Entry{{Name: name, Value: row.notBefore}}
+			}
+			if row.forward {
 				must(p.Prepare(m, time.Now()))
 				require.NoError(t, g.Forward(t.Context(), row.to, viewAsReceived(m)))
 			} else {
-				must(g.Send(t.Context(), p, amqpjms.NewText("1")))
+				must(g.Send(t.Context(), p, text))
 			}
 		}
 		require.Equal(t, row.want, strings.Count(g.logs.String(), row.text), g.logs.String())
