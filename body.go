@@ -561,8 +561,11 @@ func MapBody(m map[string]any) (Body, error) {
 		if err := concealed(checkText("key of a map", name)); err != nil {
 			return Body{}, err
 		}
-		v, _ := asJMS(m[name])
-		if err := checkBodyValue("value of a map", v); err != nil {
+		v := asBodyValue(m[name])
+		if err := checkBodyValue("value of a map", v); errors.Is(err, errBodyType) {
+			// A wrong type is a mistake in the program. Errors that data can cause show no key.
+			return Body{}, checkBodyValue("map entry "+quote(name), v)
+		} else if err != nil {
 			return Body{}, err
 		}
 		own[name] = v
@@ -575,8 +578,8 @@ func MapBody(m map[string]any) (Body, error) {
 func StreamBody(values []any) (Body, error) {
 	own := make([]any, len(values))
 	for i, v := range values {
-		own[i], _ = asJMS(v)
-		if err := checkBodyValue("value "+strconv.Itoa(i)+" of a stream", own[i]); err != nil {
+		own[i] = asBodyValue(v)
+		if err := checkBodyValue("stream value "+strconv.Itoa(i), own[i]); err != nil {
 			return Body{}, err
 		}
 	}
@@ -634,8 +637,13 @@ func (b Body) contentTypeAfter(had, encoding string) (string, string) {
 
 // JMS's types in Go, for errors.
 const (
-	propertyTypes = "bool, int8, int16, int32, int64, float32, float64, string or nil"
-	bodyTypes     = "[]byte, " + propertyTypes
+	propertyTypes  = "bool, int8, int16, int32, int64, float32, float64, string or nil"
+	convertedTypes = "bool, int, int8, int16, int32, int64, float32, float64, string or nil" // where asJMS applies
+)
+
+var (
+	errPropertyType = errors.New("want " + propertyTypes)
+	errBodyType     = errors.New("want []byte, " + convertedTypes)
 )
 
 // unwritable returns an error for a value that go-amqp cannot write.
@@ -667,7 +675,7 @@ func unwritable(what string, f *goamqp.Fault) error {
 }
 
 // checkProperty returns an error unless v has a JMS property type.
-func checkProperty(what string, v any) error { return checkJMS(what, v, propertyTypes) }
+func checkProperty(what string, v any) error { return checkJMS(what, v, errPropertyType) }
 
 // checkBodyValue returns an error unless v has a JMS type for maps and streams, which includes
 // bytes [jms 3.11.3].
@@ -675,7 +683,7 @@ func checkBodyValue(what string, v any) error {
 	if _, ok := v.([]byte); ok {
 		return nil
 	}
-	return concealed(checkJMS(what, v, bodyTypes))
+	return concealed(checkJMS(what, v, errBodyType))
 }
 
 // asJMS converts an int to an int64, and a value of a named type to the JMS type that underlies it. It
@@ -708,14 +716,27 @@ func asJMS(v any) (_ any, converted bool) {
 	return v, false
 }
 
-func checkJMS(what string, v any, types string) error {
+// asBodyValue is asJMS for maps and streams, which also take named types of bytes.
+func asBodyValue(v any) any {
+	switch v.(type) {
+	case []byte, RawValue, JavaObject: // the last two would lose their meaning
+		return v
+	}
+	if r := reflect.ValueOf(v); r.Kind() == reflect.Slice && r.Type().Elem() == reflect.TypeFor[byte]() {
+		return r.Bytes()
+	}
+	v, _ = asJMS(v)
+	return v
+}
+
+func checkJMS(what string, v any, wrongType error) error {
 	switch v := v.(type) {
 	case nil, bool, int8, int16, int32, int64, float32, float64:
 		return nil
 	case string:
 		return checkText(what, v)
 	}
-	return &ValueError{What: what, Value: fmt.Sprintf("of type %T", v), Err: errors.New("want " + types)}
+	return &ValueError{What: what, Value: fmt.Sprintf("of type %T", v), Err: wrongType}
 }
 
 // A contentType is a parsed content-type.

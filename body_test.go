@@ -544,14 +544,14 @@ func TestMakeBodies(t *testing.T) {
 		{"a text", func() (Body, error) { return TextBody("a\xff") }, `text (not shown): not valid UTF-8`},
 		{"a text", func() (Body, error) { return TextDataBody("a\xff") }, `text (not shown): not valid UTF-8`},
 		{"a map", func() (Body, error) { return MapBody(map[string]any{"a": time.Second}) },
-			`value of a map of type time.Duration: want []byte, bool, int8, int16, int32, int64, float32, float64, string or nil`},
+			`map entry "a" of type time.Duration: want []byte, bool, int, int8, int16, int32, int64, float32, float64, string or nil`},
 		{"a map", func() (Body, error) { return MapBody(map[string]any{"": nil}) }, `key of a map "": empty`},
 		{"a map", func() (Body, error) { return MapBody(map[string]any{"\xff": nil}) }, `key of a map (not shown): not valid UTF-8`},
 		{"a map", func() (Body, error) { return MapBody(map[string]any{"a": "\xff"}) }, `value of a map (not shown): not valid UTF-8`},
 		{"a map", func() (Body, error) { return MapBody(map[string]any{"b": uint8(1), "a": []any{}}) },
-			`value of a map of type []interface {}: want []byte, bool, int8, int16, int32, int64, float32, float64, string or nil`},
+			`map entry "a" of type []interface {}: want []byte, bool, int, int8, int16, int32, int64, float32, float64, string or nil`},
 		{"a stream", func() (Body, error) { return StreamBody([]any{nil, time.UnixMilli(0)}) },
-			`value 1 of a stream of type time.Time: want []byte, bool, int8, int16, int32, int64, float32, float64, string or nil`},
+			`stream value 1 of type time.Time: want []byte, bool, int, int8, int16, int32, int64, float32, float64, string or nil`},
 		{"object", func() (Body, error) { return ObjectBody(1) }, `object of type int: not an AMQP type`},
 		{"object", func() (Body, error) { return ObjectBody([]any{map[string]any{"a": uint(1)}}) }, `object of type uint: not an AMQP type`},
 		{"object", func() (Body, error) { return ObjectBody(map[any]any{1: ""}) }, `object of type int: not an AMQP type`},
@@ -979,4 +979,14 @@ func TestZeroWidthElementsDoNotAllocate(t *testing.T) {
 func TestDeepDescriptorsAreRefusedAtTheLimit(t *testing.T) {
 	_, err := RawValue(bytes.Repeat([]byte{0x00, 0x44}, 1000)).decode()
 	require.ErrorContains(t, err, "nested too deep")
+}
+
+func TestMapAndStreamTakeNamedBytes(t *testing.T) {
+	type digest []byte
+	require.Equal(t, map[string]any{"a": []byte{1}}, must(MapBody(map[string]any{"a": digest{1}})).Value)
+	require.Equal(t, [][]any{{[]byte{1}}}, must(StreamBody([]any{digest{1}})).Sequences)
+	for _, encoded := range []any{RawValue{0x41}, JavaObject{1}} {
+		_, err := StreamBody([]any{encoded})
+		require.Error(t, err, "%T", encoded)
+	}
 }

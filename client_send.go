@@ -178,7 +178,7 @@ func (k *connection) encode(ctx context.Context, dst []byte, p Producer, m *Mess
 	}
 	b, err := Editor{Peer: k.peer}.Append(dst, written, &own)
 	if err != nil {
-		return dst, Stamp{}, err
+		return dst, Stamp{}, withConvertedTypes(err)
 	}
 	if namesSchedule(m.Properties) || namesSchedule(m.Annotations) {
 		if err := k.checkSchedules(ctx, b[len(dst):], s.DeliveryDelay > 0); err != nil {
@@ -216,4 +216,12 @@ func withJMSTypes(properties []Entry) []Entry {
 		}
 	}
 	return properties
+}
+
+// withConvertedTypes makes an error for the type of a property list the types that a Client takes.
+func withConvertedTypes(err error) error {
+	if e, ok := err.(*ValueError); ok && e.Err == errPropertyType {
+		return invalid(e.What, e.Value, "want "+convertedTypes)
+	}
+	return err
 }

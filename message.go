@@ -387,8 +387,12 @@ func (e *Editor) checkedKey(name string, value any) (string, error) {
 		return wrong("JMS reserves names that start with JMS: use another name, or JMS_ and a vendor's name") // [jms 3.5.1]
 	}
 	if !e.AnyPropertyName {
-		if err = CheckPropertyName(key); err != nil && strings.ContainsAny(key, "-.") {
-			err = setBy("see EscapePropertyName; to keep the name, set Editor.AnyPropertyName, or in a Message wrap the value in ValueOf", err)
+		if err = CheckPropertyName(key); err != nil {
+			advice := "to keep the name, set Editor.AnyPropertyName, or in a Message wrap the value in ValueOf"
+			if escaped, _ := EscapePropertyName(key); CheckPropertyName(escaped) == nil {
+				advice = "see EscapePropertyName; " + advice
+			}
+			err = setBy(advice, err)
 		}
 	}
 	if e.AnyPropertyName || err != nil { // an identifier is valid text
@@ -426,7 +430,7 @@ func writable(m *amqp.Message, all bool) (goamqp.Sections, error) {
 	case f.Err == goamqp.ErrNotWritten:
 		f.Err = errForwardBytes
 	case f.Err == goamqp.ErrNoType && f.In == SectionApplicationProperties.String():
-		f.Err = errors.New("want " + propertyTypes)
+		f.Err = errPropertyType
 	}
 	return goamqp.Sections{}, unwritable(f.In, f)
 }

@@ -216,7 +216,7 @@ func TestEditorErrors(t *testing.T) {
 		{func(m *amqp.Message) error { return Editor{Peer: ServiceBus()}.SetText(m, "\xff") }, `text (not shown): not valid UTF-8`},
 		{func(m *amqp.Message) error { return w.SetMap(m, map[string]any{"": 1}) }, `key of a map "": empty`},
 		{func(m *amqp.Message) error { return w.SetStream(m, []any{uint(1)}) },
-			`value 0 of a stream of type uint: want []byte, bool, int8, int16, int32, int64, float32, float64, string or nil`},
+			`stream value 0 of type uint: want []byte, bool, int, int8, int16, int32, int64, float32, float64, string or nil`},
 		{func(m *amqp.Message) error { return w.SetObject(m, 1) }, `object of type int: not an AMQP type`},
 		{func(m *amqp.Message) error { return w.SetReplyTo(m, Destination{Name: "a"}) },
 			`destination "a": kind is unknown, want queue, topic, temporary queue or temporary topic (Destination.Kind)`},
@@ -1690,7 +1690,7 @@ func TestPropertyNames(t *testing.T) {
 		{Editor{}, "JMS_AMQP_TTL", "", "a field of the message, not an application property"},
 		{Editor{}, "JMSXAppID", "", "JMS reserves names that start with JMS: use another name, or JMS_ and a vendor's name"},
 		{Editor{}, "JMSPriority", "", "a header field, not a property: set Producer.Priority"},
-		{any, "JMSType", "", "a header field, not a property: use Editor.SetType"},
+		{any, "JMSType", "", "a header field, not a property: set Message.Type, or use Editor.SetType"},
 		{Editor{}, "JMSXDeliveryCount", "", "a field of the message, not an application property"},
 		{Editor{}, "JMSXGroupSeq", "", "a field of the message, not an application property"},
 		{Editor{}, "JMSXUserID", "", "a field of the message, not an application property"},
@@ -1704,7 +1704,8 @@ func TestPropertyNames(t *testing.T) {
 		{any, "a\xff", "", "not valid UTF-8"},
 		{any, "JMSFoo", "", "JMS reserves names that start with JMS: use another name, or JMS_ and a vendor's name"},
 		{escaping, "a-b.c", "a_HYPHEN_b_DOT_c", ""},
-		{escaping, "a b", "", "' ' cannot be in a Java identifier"},
+		{escaping, "a b", "", "' ' cannot be in a Java identifier (to keep the name, set Editor.AnyPropertyName, or in a Message wrap the value in ValueOf)"},
+		{Editor{}, "cloudEvents:trace-id", "", "':' cannot be in a Java identifier (to keep the name, set Editor.AnyPropertyName, or in a Message wrap the value in ValueOf)"},
 		{escaping, "a_DOT_b", "", "contains _HYPHEN_ or _DOT_, the escapes of hyphens and dots"},
 	} {
 		key, err := row.w.PropertyKey(row.name)

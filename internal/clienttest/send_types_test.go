@@ -44,5 +44,6 @@ func TestClientSendsNamedTypes(t *testing.T) {
 		for _, value := range []any{time.Second, json.Number("1"), amqp.Symbol("s"), uint(1), region("\xff")} {
 			require.ErrorContains(t, send(value, amqpjms.Body{}), `property "p"`, "%T", value)
 		}
+		require.ErrorContains(t, send(uint(1), amqpjms.Body{}), "want bool, int, int8")
 	})
 }
