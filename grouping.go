@@ -567,6 +567,7 @@ type GroupConsumer[M any] struct {
 	judged      struct{ free, ungrouped groupMessage[M] } // how far it has checked these trees of Groups
 	logRead     uint64                                    // how far it has read Groups.log
 	candidates  feed.Heap[candidate]                      // free messages before judged, checked only when first
+	rejections  int                                       // since it started over: what it would have to pass again
 }
 
 // Open adds a consumer. If accept is not nil, the consumer gets only messages for which it returns
@@ -975,7 +976,7 @@ func (c *GroupConsumer[M]) firstFree() uint32 {
 	if !c.selective {
 		return g.sooner(g.free.First(), g.ungrouped.First())
 	}
-	if c.logRead < g.log.Start() || len(c.candidates) > c.mostCandidates() {
+	if c.logRead < g.log.Start() || c.hasTooManyCandidates() {
 		c.startOver()
 	}
 	for c.logRead < g.log.End() {
@@ -992,7 +993,7 @@ func (c *GroupConsumer[M]) firstFree() uint32 {
 	for len(c.candidates) > 0 {
 		first := c.candidates[0]
 		if entry := first.page - 1; first.page != 0 {
-			if entry < g.log.Start() {
+			if entry < g.log.Start() || c.hasTooManyCandidates() {
 				c.startOver()
 				break
 			}
@@ -1003,8 +1004,11 @@ func (c *GroupConsumer[M]) firstFree() uint32 {
 			continue
 		}
 		// It may be taken by now, or taken and refused.
-		if g.isFree(first.index) && g.messages.At(first.index).sequence == first.sequence && c.accepts(first.index) {
-			break
+		if g.isFree(first.index) && g.messages.At(first.index).sequence == first.sequence {
+			if c.accepts(first.index) {
+				break
+			}
+			c.reject()
 		}
 		c.candidates.Pop(g.isKnown, g.isBefore)
 	}
@@ -1048,6 +1052,12 @@ func (c *GroupConsumer[M]) mostCandidates() int {
 	return 2*int(c.g.freeLen()) + feed.PageSize
 }
 
+// hasTooManyCandidates reports whether starting over, which costs a step for each rejection, is
+// cheaper than keeping the candidates.
+func (c *GroupConsumer[M]) hasTooManyCandidates() bool {
+	return len(c.candidates) > min(c.mostCandidates(), 2*(c.rejections+feed.PageSize))
+}
+
 // judgeOn checks the free messages of a tree from the point reached, up to the first that the
 // consumer accepts or that follows an accepted one.
 func (c *GroupConsumer[M]) judgeOn(free *btree.Tree, judged *groupMessage[M]) {
@@ -1065,15 +1075,19 @@ func (c *GroupConsumer[M]) judgeOn(free *btree.Tree, judged *groupMessage[M]) {
 			c.candidates.Push(g.candidate(i), g.isKnown, g.isBefore)
 			return false
 		}
+		c.reject()
 		return true
 	})
 }
+
+// reject counts a free message that the consumer passes. It never has to pass more than there are.
+func (c *GroupConsumer[M]) reject() { c.rejections = min(c.rejections+1, int(c.g.freeLen())) }
 
 // startOver makes the consumer search the free messages from the start. It does not call accept
 // again.
 func (c *GroupConsumer[M]) startOver() {
 	c.judged.free, c.judged.ungrouped = groupMessage[M]{}, groupMessage[M]{}
-	c.candidates = c.candidates[:0]
+	c.candidates, c.rejections = c.candidates[:0], 0
 	c.logRead = c.g.log.End()
 	c.trim()
 }

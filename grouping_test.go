@@ -2694,3 +2694,27 @@ func TestSpellingsOfSharedGroups(t *testing.T) {
 		}
 	}
 }
+
+// A consumer that has passed one rejected message does not keep a record of all that arrive before it.
+func TestSelectiveConsumersKeepFewCandidates(t *testing.T) {
+	const consumers, messages = 10, 10_000
+	g := NewShared(GroupOptions[int]{Compare: func(a, b int) int { return a%7 - b%7 }})
+	g.Add(6, GroupKey{})
+	var all []*GroupConsumer[int]
+	for i := range consumers {
+		all = append(all, g.Open(func(m int) bool { return m != 6 && m/7%consumers == i }))
+		require.False(t, all[i].Ready())
+	}
+	for i := range messages {
+		g.Add(7*i+i%6, must(GroupKeyFrom(int64(i))))
+	}
+	most := 0
+	for range messages / consumers {
+		for _, c := range all {
+			_, r, ok := c.Next()
+			require.True(t, ok && g.Settle(r))
+			most = max(most, len(c.candidates))
+		}
+	}
+	require.Less(t, most, messages/10)
+}
