@@ -16,7 +16,9 @@ import (
 
 // Options describes a queue. The zero Options is a FIFO queue without groups.
 type Options struct {
-	Groups       amqpjms.GroupArguments
+	// Groups needs a Header, such as [amqpjms.GroupIDHeader]. Shared alone gives no groups.
+	Groups amqpjms.GroupArguments
+
 	Priorities   bool                 // a higher JMSPriority goes first
 	LastValueKey string               // a message replaces the one with the same value of this property
 	NodeDefault  amqpjms.DeliveryMode // of messages that do not say whether they are durable

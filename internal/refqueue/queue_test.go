@@ -3,6 +3,7 @@ package refqueue
 import (
 	"fmt"
 	"go/build"
+	"log"
 	"strings"
 	"testing"
 	"time"
@@ -290,4 +291,25 @@ func TestDelaysThatEndTogetherKeepTheOwner(t *testing.T) {
 	b.now = 5
 	b.gets(other, "ungrouped/1")
 	b.gets(owner, "b/1")
+}
+
+func Example() {
+	encoded, err := amqpjms.Editor{}.Append(nil, amqpjms.Stamp{}, &amqpjms.Message{GroupID: amqpjms.Some("order-7")})
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	q := New(Options{Groups: amqpjms.GroupArguments{Header: amqpjms.GroupIDHeader, Shared: true}})
+	if err := q.Publish(encoded, time.Now()); err != nil {
+		log.Fatal(err) // a broker rejects the message
+	}
+	consumer, err := q.Attach(amqpjms.Link{Selector: "JMSXGroupID = 'order-7'"})
+	if err != nil {
+		log.Fatal(err) // a broker refuses the link
+	}
+	if delivery, ok := consumer.Next(time.Now()); ok {
+		// Send delivery.Encoded, and settle it when the outcome arrives.
+		fmt.Println("settled:", consumer.Settle(delivery.Ref, amqpjms.Accepted))
+	}
+	// Output: settled: true
 }
