@@ -112,7 +112,7 @@ func TestClientRefusesIgnoredSchedule(t *testing.T) {
 	}, func(t *testing.T, g *rig, row row) {
 		g.broker.Product, g.options.AssumeScheduler, g.options.Peer.Delay = row.product, row.assume, row.form
 		g.options.Peer.TemporaryQueues = row.form != amqpjms.DelayUnset // for the test of the scheduler
-		if row.product == "RabbitMQ" { // which is not detected without a version
+		if row.product == "RabbitMQ" {                                  // which is not detected without a version
 			g.options.Peer = amqpjms.RabbitMQ()
 		}
 		g.dial()
