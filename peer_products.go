@@ -2,8 +2,8 @@ package amqpjms
 
 import "strings"
 
-// This file holds what Peer.Product decides when messages are sent and received. Check has its own list
-// of the products' defects.
+// This file holds what Peer.Product decides when messages are sent and received. property_broker.go lists
+// the properties and annotations that each product acts on, and Check has its own list of their defects.
 
 // Names of the predefined peers.
 const (
