@@ -83,30 +83,55 @@ func (g *rig) calls() []string { return strings.Fields(g.handled.String()) }
 // dialFar connects with a latency, so that handlers finish while a commit is under way.
 func (g *rig) dialFar() {
 	g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
-		return farConn{g.broker.Dial(), make(chan struct{})}, nil
+		return newFarConn(g.broker.Dial()), nil
 	}
 	g.dial()
 }
 
-// A farConn delays only transfers, and only while it is open: go-amqp closes under a lock, which stops
-// the clock of a bubble.
+// A farConn delays only transfers, and only until the Client begins to close: go-amqp does that under a
+// lock, which stops the clock of a bubble. Write does not wait, or it would not see the close frame.
 type farConn struct {
 	net.Conn
-	closed chan struct{}
+	writes      chan []byte
+	stop, hurry func()
+}
+
+func newFarConn(conn net.Conn) farConn {
+	open, stop := context.WithCancel(context.Background())
+	slow, hurry := context.WithCancel(open)
+	c := farConn{conn, make(chan []byte, 1<<12), stop, hurry}
+	go func() {
+		for {
+			select {
+			case b := <-c.writes:
+				if bytes.Contains(b, []byte("\x00\x53\x14")) {
+					select {
+					case <-time.After(time.Millisecond):
+					case <-slow.Done():
+					}
+				}
+				for range len(c.writes) {
+					b = append(b, <-c.writes...)
+				}
+				_, _ = conn.Write(b) // Read reports a failure
+			case <-open.Done():
+				return
+			}
+		}
+	}()
+	return c
 }
 
 func (c farConn) Write(b []byte) (int, error) {
-	if bytes.Contains(b, []byte("\x00\x53\x14")) {
-		select {
-		case <-time.After(time.Millisecond):
-		case <-c.closed:
-		}
+	if bytes.Contains(b, []byte("\x00\x53\x18")) {
+		c.hurry()
 	}
-	return c.Conn.Write(b)
+	c.writes <- bytes.Clone(b)
+	return len(b), nil
 }
 
 func (c farConn) Close() error {
-	close(c.closed)
+	c.stop()
 	return c.Conn.Close()
 }
 
