@@ -57,6 +57,7 @@ type ConsumeOptions struct {
 
 const (
 	defaultHeld = 256
+	heldBatches = 6           // with fewer, a quick handler waits for a distant broker
 	maxBatched  = 100_000_000 // keeps the window within a link's credit
 )
 
@@ -204,7 +205,7 @@ func (c *Client) removeConsumer(m *monitor) {
 
 func (o *ConsumeOptions) workers(from Consumer) *Workers {
 	return &Workers{
-		Consumer: from, Handlers: cmp.Or(o.Handlers, 1), Held: cmp.Or(o.Held, max(defaultHeld, 2*max(o.Handlers, 1)*o.Batch)),
+		Consumer: from, Handlers: cmp.Or(o.Handlers, 1), Held: cmp.Or(o.Held, max(defaultHeld, max(2*o.Handlers, heldBatches)*o.Batch)),
 		Key: o.Key, Backoff: o.Backoff, Grace: cmp.Or(o.Grace, 30*time.Second), SkipExpired: o.SkipExpired,
 	}
 }
