@@ -46,8 +46,8 @@ func (p *Peer) marksReleases() bool { return p.Product == productRabbitMQ }
 // before, and not in its old place. At RabbitMQ, quorum queues do.
 func (p *Peer) reordersReturned() bool { return p.isRabbitMQ() || p.Product == productActiveMQ }
 
-// miscountsCredit reports whether the peer, when it gets credit while some is unused, may reserve more
-// messages for the link than it may send.
+// miscountsCredit reports whether the peer, when it keeps getting credit while some is unused, may reserve
+// more messages for the link than it may send.
 func (p *Peer) miscountsCredit() bool { return p.Product == productActiveMQ }
 
 // readsRejectionInfo reports whether the peer takes a dead letter's reason from the rejection's info.

@@ -54,7 +54,8 @@ func (r *workRun) issueCredit() error {
 	r.full = load.Idle && r.committing == 0 && r.held >= r.window.Limit(load)
 	size := min(r.window.Size(load)-r.paced, r.tally.left()) + r.paced
 	room := size - r.held - r.credit
-	if room > 0 && (r.credit <= 0 || r.window.TopsUp() && room >= min(r.credit, max(size/8, minCredit))) {
+	if room > 0 && (r.credit <= 0 || r.window.TopsUp(load) && room >= min(r.credit, max(size/8, minCredit))) {
+		r.window.Issued(r.credit)
 		r.credit, r.flowed = r.credit+room, time.Now()
 		return r.link.IssueCredit(uint32(room))
 	}

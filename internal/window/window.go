@@ -39,9 +39,10 @@ type Window struct {
 	fixed           bool
 	link            Link
 
-	careful bool
-	grouped bool    // a message with a group has arrived
-	last    Arrival // on this link
+	careful  bool
+	grouped  bool    // a message with a group has arrived
+	toppedUp bool    // the last credit was issued while some was unused
+	last     Arrival // on this link
 
 	reserve int
 	took    time.Duration // by a handler, on average
@@ -71,7 +72,7 @@ type Link struct {
 	CountsReleases bool
 
 	// Miscounts is set if the broker may reserve more messages for a link than its credit, when it gets
-	// more before the rest is used up.
+	// more twice in a row before the rest is used up.
 	Miscounts bool
 }
 
@@ -145,8 +146,14 @@ func (w *Window) Limit(l Load) int {
 }
 
 // TopsUp reports whether the consumer may issue credit while some is unused. If the broker miscounts
-// that, more messages return from a link than the next one takes, which can reorder a group.
-func (w *Window) TopsUp() bool { return !w.link.Miscounts || !w.grouped }
+// that, more messages return from a link than the next one takes, which can reorder a group. It counts
+// the first top-up right, so that one is kept until no message waits.
+func (w *Window) TopsUp(l Load) bool {
+	return !w.link.Miscounts || !w.grouped || !w.toppedUp && l.Held <= l.Active
+}
+
+// Issued notes that the consumer issues credit while it has so much unused.
+func (w *Window) Issued(unused int) { w.toppedUp = unused > 0 }
 
 // Careful reports whether messages are taken one by one.
 func (w *Window) Careful() bool { return w.careful || w.worn() }

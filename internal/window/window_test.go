@@ -41,15 +41,23 @@ func TestSize(t *testing.T) {
 }
 
 func TestTopsUp(t *testing.T) {
-	for _, row := range []struct{ miscounts, grouped, want bool }{
-		{false, true, true},
-		{true, false, true},
-		{true, true, false},
+	for _, row := range []struct {
+		name               string
+		miscounts, grouped bool
+		unused, held       int
+		want               bool
+	}{
+		{"the broker counts right", false, true, 5, 9, true},
+		{"no group", true, false, 5, 9, true},
+		{"the first top-up", true, true, 0, 1, true},
+		{"not while messages wait", true, true, 0, 9, false},
+		{"no second one", true, true, 5, 1, false},
 	} {
 		w := New(1, 1, 256)
 		w.Attached(Link{Miscounts: row.miscounts})
 		w.Arrived(Arrival{Delivery: 1, Grouped: row.grouped})
 		w.Arrived(Arrival{Delivery: 1})
-		assert.Equal(t, row.want, w.TopsUp(), "%+v", row)
+		w.Issued(row.unused)
+		assert.Equal(t, row.want, w.TopsUp(Load{Held: row.held, Active: 1}), row.name)
 	}
 }
