@@ -205,7 +205,7 @@ func (c *Client) removeConsumer(m *monitor) {
 
 func (o *ConsumeOptions) workers(from Consumer) *Workers {
 	return &Workers{
-		Consumer: from, Handlers: cmp.Or(o.Handlers, 1), Held: cmp.Or(o.Held, max(defaultHeld, max(2*o.Handlers, heldBatches)*o.Batch)),
+		Consumer: from, Handlers: cmp.Or(o.Handlers, 1), Held: cmp.Or(o.Held, max(defaultHeld, 2*max(o.Handlers, 1)*o.Batch)),
 		Key: o.Key, Backoff: o.Backoff, Grace: cmp.Or(o.Grace, 30*time.Second), SkipExpired: o.SkipExpired,
 	}
 }
@@ -216,7 +216,7 @@ func (o *ConsumeOptions) window(from Consumer) *window.Window {
 	if o.Held != 0 || from.Browse || from.PreSettled || from.endsWithLink() {
 		return window.Fixed(w.Held)
 	}
-	return window.New(w.Handlers, o.Batch, w.Held)
+	return window.New(w.Handlers, o.Batch, max(w.Held, heldBatches*o.Batch))
 }
 
 // endsWithLink reports whether the consumer's messages are dropped when its link ends. ADDRESS::QUEUE

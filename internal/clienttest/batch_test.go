@@ -254,3 +254,19 @@ func TestBatchMayTakeLongerThanWriteTimeout(t *testing.T) {
 		require.Zero(t, g.Status().Reconnects)
 	})
 }
+
+func TestPreSettledBatchesAreHandledWithinGrace(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.answer("q", amqptest.Answer{PreSettles: true})
+		g.dial()
+		g.publish("q", numbered("", 1000)...)
+		from, handled := fromQueue("q"), 0
+		from.PreSettled = true
+		require.NoError(t, g.ConsumeBatches(g.within(time.Second), from, nil, func(_ context.Context, batch []amqpjms.View) error {
+			time.Sleep(7 * time.Second)
+			handled += len(batch)
+			return nil
+		}))
+		require.Len(t, g.queued("q"), 1000-handled)
+	})
+}
