@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -140,6 +141,7 @@ func FuzzParseHidesPassword(f *testing.F) {
 			f.Add(before, after)
 		}
 	}
+	startsOption := regexp.MustCompile(`[&?](jms|amqp|transport|failover|provider)\.`)
 	f.Fuzz(func(t *testing.T, before, after string) {
 		password := before + "hunter2" + after
 		for _, form := range []string{
@@ -148,7 +150,7 @@ func FuzzParseHidesPassword(f *testing.F) {
 			"Endpoint=sb://h/;SharedAccessKeyName=u;SharedAccessKey=%s",
 		} {
 			// A password that spells out a further URL or option cannot be told from one.
-			if strings.Contains(password, "://") || strings.Contains(before, ".") && strings.ContainsAny(before, "&?") {
+			if strings.Contains(password, "://") || startsOption.MatchString(before) {
 				password = url.QueryEscape(password)
 			}
 			all, err := Parse(fmt.Sprintf(form, password))
