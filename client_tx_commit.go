@@ -260,6 +260,9 @@ func (c *committer) blame(ctx context.Context, r *txRoute) {
 			client.logDroppedReply(ctx, notSent(to, err))
 			client.sends.add(1, err)
 			u.outputs = slices.DeleteFunc(u.outputs, func(o output) bool { return o.reply && o.to == to })
+			if u.input != nil { // for the next transaction, if it is crowded out of this one
+				u.input.outputs = u.outputs
+			}
 		case c.noteRequester(ctx, r.outputs[i], pace.NotTaken):
 			u.err = Permanent(stuckError(to, notSent(to, err)))
 		default:
@@ -337,7 +340,8 @@ func (l *lane) declare(ctx context.Context) error {
 		return fmt.Errorf("declare: %w", err)
 	}
 	if err := l.control(ctx, "declare", transport.Declare()); err != nil {
-		if err = rolledBack(err); isCondition(err, amqp.ErrCondNotImplemented, amqp.ErrCondNotAllowed, amqp.ErrCondUnauthorizedAccess) {
+		refused := isCondition(err, amqp.ErrCondNotImplemented, amqp.ErrCondNotAllowed, amqp.ErrCondUnauthorizedAccess)
+		if err = rolledBack(err); refused && !errors.As(err, new(*amqp.ConnError)) {
 			err = ErrUnsupported.mark(err)
 		}
 		return fmt.Errorf("declare: %w", err)

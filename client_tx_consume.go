@@ -148,12 +148,13 @@ func (f *refusals) attached() {
 }
 
 // recall has a message that was refused alone start with that failure, so that it counts as an attempt.
-// Of several with the same bytes only one does, and none if the commit may have taken the right one.
+// Of several with the same bytes only one does, and none if a first commit may have taken the right one.
 func (f *refusals) recall(w *work) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	r := f.messages[w.sum]
-	if r.err == nil || w.err != nil || r.attach == f.attach || errors.Is(r.err, ErrOutcomeUnknown) && w.mayBeNew() {
+	mayBeCommitted := r.retries == 0 && errors.Is(r.err, ErrOutcomeUnknown)
+	if r.err == nil || w.err != nil || r.attach == f.attach || mayBeCommitted && w.mayBeNew() {
 		return
 	}
 	w.retries, w.uncommitted, r.attach = r.retries, r.err, f.attach
@@ -183,7 +184,11 @@ func (f *refusals) note(units []*txUnit, err error) {
 			delete(f.messages, u.input.sum)
 		case !errors.Is(err, errCommitRefused):
 		case len(units) == 1:
-			f.messages[u.input.sum] = refusedCommit{retries: u.input.retries, err: err}
+			now := refusedCommit{retries: u.input.retries, err: err}
+			if last := f.messages[u.input.sum]; last.err != nil { // perhaps of another with the same bytes
+				now.retries = max(now.retries, last.retries+1)
+			}
+			f.messages[u.input.sum] = now
 		default:
 			f.messages[u.input.sum] = refusedCommit{}
 		}

@@ -6,9 +6,11 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"runtime"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -287,27 +289,28 @@ func TestConsumeTxStopsWithinGrace(t *testing.T) {
 	})
 }
 
+// limitTransactions has "out" take three messages of each transaction, and give the rest an outcome.
+func (g *rig) limitTransactions(whenFull []byte) {
+	taken := 0
+	g.broker.CutsAfter = func(f amqptest.Frame, fromClient bool) bool {
+		if fromClient && bytes.Contains(f.Body, []byte("\x00\x53\x77\x00\x53\x32")) { // a discharge
+			taken = 0
+		}
+		return false
+	}
+	g.broker.Outcome = func(to string, _ []byte) []byte {
+		if to == "out" {
+			if taken++; taken > 3 {
+				return whenFull
+			}
+		}
+		return amqptest.Accepted()
+	}
+}
+
 func TestConsumeTxBlamesNoMessageForSharingACommit(t *testing.T) {
-	withTxRigs(t, map[string][]byte{
-		"rejects": amqptest.RejectedWith("amqp:resource-limit-exceeded"),
-		"blocks":  amqptest.NoAnswer(),
-	}, func(t *testing.T, g *rig, whenFull []byte) {
-		const room = 3 // for the messages of one transaction
-		var taken int
-		g.broker.CutsAfter = func(f amqptest.Frame, fromClient bool) bool {
-			if fromClient && bytes.Contains(f.Body, []byte("\x00\x53\x77\x00\x53\x32")) { // a discharge
-				taken = 0
-			}
-			return false
-		}
-		g.broker.Outcome = func(to string, _ []byte) []byte {
-			if to == "out" {
-				if taken++; taken > room {
-					return whenFull
-				}
-			}
-			return amqptest.Accepted()
-		}
+	withTxRigs(t, map[string][]byte{"rejects": badQueues()["full"].outcome, "blocks": amqptest.NoAnswer()}, func(t *testing.T, g *rig, whenFull []byte) {
+		g.limitTransactions(whenFull)
 		g.dialFar()
 		texts := numbered("", 40)
 		g.publish("q", texts...)
@@ -315,6 +318,33 @@ func TestConsumeTxBlamesNoMessageForSharingACommit(t *testing.T) {
 		require.Equal(t, texts, g.queued("out"))
 		require.Equal(t, texts, g.calls())
 		require.EqualValues(t, len(texts), g.Status().Sent+g.Status().NotSent)
+	})
+}
+
+func TestConsumeTxCommitsLaterWithoutADroppedReply(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		g.limitTransactions(badQueues()["full"].outcome)
+		g.answer("gone", badQueues()["missing"].answer)
+		g.dialFar()
+		for range 10 {
+			g.broker.Publish("q", must(requestFrom("gone").MarshalBinary()))
+		}
+		require.NoError(t, <-g.consumeTx(deadAfter(1), func(ctx context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+			return errors.Join(tx.Reply(v, amqpjms.NewText("re")), relay(ctx, tx, v))
+		}))
+		require.Len(t, g.queued("out"), 10)
+		require.EqualValues(t, 10, g.Status().NotSent)
+	})
+}
+
+func TestConsumeTxGivesUpIdenticalMessagesThatAreAlwaysRefused(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		g.broker.Commit, g.broker.Redeliver = refuseCommits, counted
+		g.dialFar()
+		g.publish("q", "poison", "poison", "3")
+		require.NoError(t, <-g.consumeTx(deadAfter(3), relay))
+		require.Equal(t, []string{"poison", "poison"}, g.queued("dead"))
+		require.Equal(t, []string{"3"}, g.queued("out"))
 	})
 }
 
@@ -375,5 +405,45 @@ func TestConsumeTxEndsIfDeclaresAreRefused(t *testing.T) {
 		g.publish("q", "1")
 		require.ErrorIs(t, <-g.consumeTx(deadAfter(1), relay), amqpjms.ErrUnsupported)
 		require.Equal(t, []string{"1"}, g.queued("q"))
+	})
+}
+
+// A closingConn loses the first declare, and has the broker close the connection with an error instead.
+type closingConn struct {
+	net.Conn
+	fromBroker *io.PipeReader
+	toClient   *io.PipeWriter
+	closed     *atomic.Bool
+}
+
+func (c closingConn) Read(b []byte) (int, error) { return c.fromBroker.Read(b) }
+func (c closingConn) Close() error               { return errors.Join(c.fromBroker.Close(), c.Conn.Close()) }
+
+func (c closingConn) Write(b []byte) (int, error) {
+	if !bytes.Contains(b, []byte("\x00\x53\x77\x00\x53\x31")) || c.closed.Swap(true) {
+		return c.Conn.Write(b)
+	}
+	failure := amqptest.Failure("amqp:unauthorized-access", nil)
+	go c.toClient.Write(append([]byte{0, 0, 0, byte(14 + len(failure)), 2, 0, 0, 0, 0, 0x53, 0x18, 0xc0, byte(1 + len(failure)), 1}, failure...))
+	return len(b), nil
+}
+
+func TestConsumeTxReconnectsAfterACloseDuringADeclare(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		var closed atomic.Bool
+		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
+			c := closingConn{Conn: g.broker.Dial(), closed: &closed}
+			c.fromBroker, c.toClient = io.Pipe()
+			go func() {
+				_, err := io.Copy(c.toClient, c.Conn)
+				c.toClient.CloseWithError(err)
+			}()
+			return c, nil
+		}
+		g.dial()
+		g.publish("q", "1")
+		require.NoError(t, <-g.consumeTx(deadAfter(1), relay))
+		require.Equal(t, []string{"1"}, g.queued("out"))
+		require.Contains(t, g.logs.String(), "amqp:unauthorized-access")
 	})
 }
