@@ -428,7 +428,7 @@ func (c closingConn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func TestConsumeTxReconnectsAfterACloseDuringADeclare(t *testing.T) {
+func TestCloseDuringADeclareDoesNotMeanUnsupported(t *testing.T) {
 	withTxRig(t, func(t *testing.T, g *rig) {
 		var closed atomic.Bool
 		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
@@ -441,9 +441,11 @@ func TestConsumeTxReconnectsAfterACloseDuringADeclare(t *testing.T) {
 			return c, nil
 		}
 		g.dial()
-		g.publish("q", "1")
-		require.NoError(t, <-g.consumeTx(deadAfter(1), relay))
-		require.Equal(t, []string{"1"}, g.queued("out"))
-		require.Contains(t, g.logs.String(), "amqp:unauthorized-access")
+		err := g.transact(sending("1", "out"))
+		requireFate(t, err, amqpjms.ErrNotSent)
+		require.ErrorContains(t, err, "amqp:unauthorized-access")
+		require.NotErrorIs(t, err, amqpjms.ErrUnsupported)
+		require.NoError(t, g.transact(sending("2", "out")))
+		require.Equal(t, []string{"2"}, g.queued("out"))
 	})
 }
