@@ -69,7 +69,11 @@ func BenchmarkWindow(b *testing.B) {
 	require.Positive(b, pairs, "PAIRS")
 
 	b.Setenv("_JAVA_OPTIONS", "-Xms2g -Xmx2g -XX:TieredStopAtLevel=4") // as in BenchmarkClient
-	hostPort := artemis().own(b).hostPort
+	broker := artemis()
+	if os.Getenv("BROKER") == "classic" {
+		broker = activeMQ()
+	}
+	hostPort := broker.own(b).hostPort
 	builds := [2]string{filepath.Join(programs, "release"), filepath.Join(programs, "current")}
 	for _, build := range builds { // warm up the JVM
 		windowRow{flags: "groups=100", count: 80_000}.rate(b, build, hostPort)
