@@ -75,8 +75,8 @@ func BenchmarkWindow(b *testing.B) {
 	}
 	hostPort := broker.own(b).hostPort
 	builds := [2]string{filepath.Join(programs, "release"), filepath.Join(programs, "current")}
-	for _, build := range builds { // warm up the JVM
-		windowRow{flags: "groups=100", count: 80_000}.rate(b, build, hostPort)
+	for _, build := range slices.Repeat(builds[:], 4) { // warm up the JVM, in laps that fit Classic's memory
+		windowRow{flags: "groups=100", count: 20_000}.rate(b, build, hostPort)
 	}
 	fmt.Print("\n| messages/s | release | current | ratio | range |\n|---|---:|---:|---:|---:|\n")
 	for _, row := range rows {
