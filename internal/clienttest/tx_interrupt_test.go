@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/amqpjms/amqpjms"
@@ -43,6 +44,7 @@ func afterEachFrame(t *testing.T, test func(ctx context.Context, t *testing.T, g
 							return false
 						}
 						g.dialFar()
+						synctest.Wait() // or the last frames of Dial could interrupt a call that has not begun
 						left.Store(n)
 						test(ctx, t, g)
 						reached = left.Swap(0) <= 0
