@@ -90,7 +90,7 @@ func (c *Client) requestBySelector(ctx context.Context, p Producer, m *Message, 
 	var sent bool
 	err := c.attachUntilDone(ctx, ctx, from, &ConsumeOptions{}, func(error) {}, func(k *connection, from Consumer, o *OpenConsumer) (done bool, _ error) {
 		if !sent {
-			_, err := c.sendMessage(ctx, p, m)
+			err := c.send(ctx, p.Destination, messageEncoder(ctx, p, m, time.Now(), new(Stamp)))
 			if sent = !errors.Is(err, ErrNotSent); !sent {
 				return true, err
 			}

@@ -29,12 +29,6 @@ func (c *Client) Send(ctx context.Context, p Producer, m *Message) (Stamp, error
 	return s, err
 }
 
-// sendMessage is like Send, but a message that no queue takes is an error for a topic too.
-func (c *Client) sendMessage(ctx context.Context, p Producer, m *Message) (s Stamp, err error) {
-	err = c.send(ctx, p.Destination, messageEncoder(ctx, p, m, time.Now(), &s))
-	return s, err
-}
-
 // messageEncoder returns an encoder for m that sets its Stamp in s.
 func messageEncoder(ctx context.Context, p Producer, m *Message, now time.Time, s *Stamp) encoder {
 	return func(k *connection, dst []byte) (_ []byte, err error) {
