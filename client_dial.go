@@ -264,7 +264,7 @@ func (c *Client) identify(properties map[string]any) Peer {
 	if detected, known := DetectPeer(properties); known {
 		return detected
 	}
-	if properties["product"] == productRabbitMQ { // of a version that DetectPeer does not know
+	if announcesRabbitMQ(properties) { // of a version that DetectPeer does not know
 		return RabbitMQ()
 	}
 	return c.options.Peer

@@ -23,6 +23,11 @@ func (p *Peer) isRabbitMQ() bool {
 	return p.Product == productRabbitMQ || p.Product == productRabbitMQ3
 }
 
+// announcesRabbitMQ reports whether the properties of an open name RabbitMQ, in any version.
+func announcesRabbitMQ(properties map[string]any) bool {
+	return properties["product"] == productRabbitMQ
+}
+
 // failsOnNullAnnotation reports whether the peer accepts a message annotation that is null, and then
 // ends the connection of every consumer.
 func (p *Peer) failsOnNullAnnotation() bool { return p.Product == productRabbitMQ }
