@@ -31,6 +31,10 @@ func embedders() []any {
 			Own int
 		}{},
 		struct {
+			amqpjms.ConsumerStatus
+			Own int
+		}{},
+		struct {
 			amqpjms.Correlation
 			Own int
 		}{},
@@ -163,7 +167,15 @@ func embedders() []any {
 			Own int
 		}{},
 		struct {
+			amqpjms.SendResult
+			Own int
+		}{},
+		struct {
 			amqpjms.Stamp
+			Own int
+		}{},
+		struct {
+			amqpjms.Status
 			Own int
 		}{},
 		struct {
