@@ -621,13 +621,13 @@ func scenarioDeviations(t *testing.T, pattern string) map[string][]string {
 	return names
 }
 
-// docs/deviations.md explains exactly the deviations of the fixtures, and testdata/deviations.txt
+// testdata/deviations.md explains exactly the deviations of the fixtures, and testdata/deviations.txt
 // lists their cases.
 func TestDeviations(t *testing.T) {
 	cases := deviationCases(t)
 	slugs := slices.Sorted(maps.Keys(cases))
 
-	page, err := os.ReadFile("docs/deviations.md")
+	page, err := os.ReadFile("testdata/deviations.md")
 	require.NoError(t, err)
 	var explained []string
 	for line := range strings.Lines(string(page)) {
@@ -635,11 +635,11 @@ func TestDeviations(t *testing.T) {
 			continue
 		}
 		cells := strings.Split(strings.TrimSpace(line), "|")
-		require.Len(t, cells, 4, "docs/deviations.md: row without two cells: %s", line)
-		require.NotEmpty(t, strings.TrimSpace(cells[2]), "docs/deviations.md: row without a reason: %s", line)
+		require.Len(t, cells, 4, "testdata/deviations.md: row without two cells: %s", line)
+		require.NotEmpty(t, strings.TrimSpace(cells[2]), "testdata/deviations.md: row without a reason: %s", line)
 		explained = append(explained, strings.TrimSpace(cells[1]))
 	}
-	require.ElementsMatch(t, slugs, explained, "the fixtures (A) and docs/deviations.md (B)")
+	require.ElementsMatch(t, slugs, explained, "the fixtures (A) and testdata/deviations.md (B)")
 
 	list, err := os.ReadFile("testdata/deviations.txt")
 	require.NoError(t, err)
