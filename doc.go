@@ -1,31 +1,85 @@
 // Package amqpjms maps JMS messages to AMQP 1.0 and back.
 //
-// It is for programs that use go-amqp, for client libraries with a message type of their own, and for
-// brokers and gateways that hold encoded bytes.
+// Brokers such as ActiveMQ, Artemis, Qpid Broker-J and RabbitMQ carry the messages of Java
+// applications by rules that plain AMQP clients do not know. This package implements those rules, for
+// go-amqp's messages and for encoded bytes. The mapping needs no connection; a [Client] is one way to
+// use it. A [Peer], such as [Artemis], describes what differs between brokers.
 //
-// To read a message, call [Consumer.View], or [Consumer.ViewRaw] for an encoded one: a [View] returns
-// the header fields, properties and body as JMS reads them. [View.Parts] returns them all at once,
-// and [View.Reply] starts a reply.
+// # The four rules
 //
-// To write a message, set its body and properties with an [Editor], and the rest with a [Producer].
-// [Editor.Append] writes a [Message] as bytes. A [Forwarder] forwards messages, and a [Change] changes
-// encoded ones. A [Peer] describes a broker, and [Check] lists what it would misread.
+// Explicit durable. JMS messages are persistent by default and AMQP messages are not, so brokers
+// disagree about a message that does not say. A [Producer] and a [Header] always write the durable
+// field, whether it is true or false. [AppendExplicit] adds it to an encoded message.
 //
-// [Consumer.Open], [Send] and [Outcome] attach, send and settle as JMS does; a [Link] is for programs
-// that write their own frames. [Workers] handle messages in parallel, each group in order. In a
-// broker, a [Selector] decides which messages a consumer wants, and [Groups] which of them it may get.
+// Ids. A JMS id is a string, and an AMQP id has one of four types. An [ID] keeps its type through JMS
+// and back, so that replies correlate: the ulong 42 is "ID:AMQP_ULONG:42". [ParseID] reads that string,
+// [ID.JMSMessageID] writes it, and [IDFrom] takes go-amqp's value.
 //
-// A service starts with [Dial]. Its [Client] sends, requests, replies and consumes at least once, and
-// reconnects by itself; see docs/services.md. [Client.SendAll] and [Client.ConsumeBatches] work on many
-// messages at once, [Client.Transact] and [Client.ConsumeTx] run transactions, and [Client.Status] serves
-// health checks. The rest of the package works without it.
+// Delivery time. [Producer.DeliveryDelay] asks the broker to hold a message back. It is written in the
+// [DelayForm] that the Peer understands, and is an error if there is none. A consumer reads
+// [View.DeliveryTime], and a broker finds the delay with [RawMessage.DelayRequest].
 //
-// The manual is in the directory docs. docs/messages.md says where each JMS field is in an AMQP
-// message, and docs/deviations.md where this package differs from Qpid JMS and the brokers.
+// Message groups. The messages of a group (JMSXGroupID) go to one consumer at a time, in order. A
+// sender sets [Message.GroupID]. In a broker, [Groups] has two strategies. With [NewAssigned], a group
+// stays with its consumer until that consumer closes. With [NewShared], it stays only while the consumer
+// holds one of its messages.
 //
-// Comments cite the clause that a line follows: [amqp 3.2.1] is a section of AMQP 1.0,
-// [jms 3.4.13] of Jakarta Messaging 3.1, [jms-mapping 3.2] of the OASIS draft "AMQP JMS Mapping";
-// names such as QPIDJMS-608 are issues of the Apache and OASIS trackers.
+// # For a service
+//
+// [Dial] returns a [Client], which reconnects by itself. [Client.Send] sends a [Message], and
+// [Client.Consume] passes each received one to a handler as a [View], at least once:
+//
+//	client, err := amqpjms.Dial(ctx, "amqp://localhost", nil)
+//	orders := amqpjms.Queue.Named("orders")
+//	stamp, err := client.Send(ctx, amqpjms.Producer{Destination: orders}, amqpjms.NewText("3 apples"))
+//	err = client.Consume(ctx, amqpjms.Consumer{Destination: orders}, nil, handle)
+//	err = client.Close(ctx)
+//
+// The Client also has requests ([Client.Request], [Client.Reply]), batches ([Client.SendAll],
+// [Client.ConsumeBatches]), transactions ([Client.Transact], [Client.ConsumeTx]) and health checks
+// ([Client.Status]). See docs/services.md.
+//
+// # For a service with its own go-amqp connection
+//
+// [DetectPeer] recognizes the broker. An [Editor] sets the body and properties of an *amqp.Message,
+// [Producer.Prepare] adds the rest, and [Consumer.View] reads one.
+//
+// [Send], [Consumer.Open], [OpenConsumer], [Outcome.Settle], [Workers] and [CharRewriter] are only for a
+// connection that you dial yourself. A user of the Client needs none of them. See docs/own-connection.md.
+//
+// # For a client library
+//
+// A [Message] holds what an application sets, and a [Stamp] what a producer adds at send.
+// [Editor.Append] encodes the two, and [View.Parts] reads them back:
+//
+//	stamp, err := producer.Stamp(time.Now(), amqpjms.NewID())
+//	encoded, err := amqpjms.Editor{Peer: producer.Peer}.Append(nil, stamp, &message)
+//
+//	var raw amqpjms.RawMessage
+//	err = raw.Parse(encoded)
+//	stamp, message, err = consumer.ViewRaw(&raw, time.Now()).Parts()
+//
+// If the library writes its own frames, a [Link] describes the attach of a JMS client, and an [Outcome]
+// how it settles. [Check] lists what a peer would misread in a message. See docs/libraries.md.
+//
+// # For a broker plugin or gateway
+//
+// [RawMessage.Parse] splits an encoded message without reading its body. A queue then asks when the
+// message is due, and which consumer may get it:
+//
+//	queue := amqpjms.NewShared(amqpjms.GroupOptions[[]byte]{})
+//	consumer := queue.Open(nil)
+//
+//	var raw amqpjms.RawMessage
+//	err := raw.Parse(encoded)
+//	delay, err := raw.DelayRequest(now) // hold the message until delay.Due
+//	group, err := queue.Key(&raw, "JMSXGroupID")
+//	queue.Add(encoded, group)
+//	next, ref, ok := consumer.Next() // once it is accepted, call queue.Settle(ref)
+//
+// [ParseAttach] reads what a link asks for, and a [Selector] decides which messages it wants. A [Change]
+// edits an encoded message, and a [Forwarder] adapts one to the next broker. See docs/libraries.md and
+// docs/groups.md.
 //
 // # Results and errors
 //
@@ -35,13 +89,25 @@
 // callers set a time.Time or a time.Duration.
 //
 // Malformed bytes are a [*WireError], and a value that JMS or AMQP does not allow is a
-// [*ValueError]; calls into go-amqp return its errors too. On error the result is the zero value,
-// an append returns dst as it was, and nothing has changed. Reasons that a program can act on, such as
+// [*ValueError]; calls into go-amqp return its errors too. Reasons that a program can act on, such as
 // [ErrNotSent], [ErrOutcomeUnknown] and [ErrUnsupported], match with [errors.Is].
+//
+// When a function of the mapping fails, its result is the zero value, an append returns dst as it was,
+// and nothing has changed. A send is different, because it can fail after its message has left:
+// [Client.Send] returns the Stamp with ErrOutcomeUnknown, and [Client.SendAll] always returns its results.
 //
 // # Memory and concurrency
 //
 // Returned bytes alias the input only if the method says so, and are clipped. Values are safe for
 // concurrent use, except for a [Groups]. While other goroutines read them, do not parse into a
 // [RawMessage] again or change the message behind a [View].
+//
+// # Further reading
+//
+// The manual is in the directory docs. docs/messages.md says where each JMS field is in an AMQP
+// message, and docs/deviations.md where this package differs from Qpid JMS and the brokers.
+//
+// Comments cite the clause that a line follows: [amqp 3.2.1] is a section of AMQP 1.0,
+// [jms 3.4.13] of Jakarta Messaging 3.1, [jms-mapping 3.2] of the OASIS draft "AMQP JMS Mapping";
+// names such as QPIDJMS-608 are issues of the Apache and OASIS trackers.
 package amqpjms

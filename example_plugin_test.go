@@ -11,6 +11,36 @@ import (
 	"github.com/amqpjms/amqpjms"
 )
 
+// The header of a new message says whether it is durable, even if that is AMQP's default.
+func ExampleHeader() {
+	section := amqpjms.Header{Mode: amqpjms.NonPersistent}.AppendTo(nil)
+	fmt.Printf("% x\n", section) // 42 is false
+
+	// A header with only a priority leaves the choice to the queue.
+	h, err := amqpjms.ParseHeader([]byte{0x00, 0x53, 0x70, 0xc0, 0x04, 0x02, 0x40, 0x50, 0x07})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println("stated:", h.Mode != amqpjms.ModeUnset, "priority:", h.JMSPriority())
+	fmt.Println("durable:", h.JMSDeliveryMode(amqpjms.Persistent) == amqpjms.Persistent)
+	// Output:
+	// 00 53 70 c0 02 01 42
+	// stated: false priority: 7
+	// durable: true
+}
+
+// A gateway writes its queue's default into a message without a header, so that the next broker need
+// not guess.
+func ExampleAppendExplicit() {
+	encoded := []byte("\x00\x53\x77\xa1\x02hi")
+	out, err := amqpjms.AppendExplicit(nil, encoded, amqpjms.Persistent)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Printf("% x\n", out) // 41 is true
+	// Output: 00 53 70 c0 02 01 41 00 53 77 a1 02 68 69
+}
+
 // A gateway marks an encoded message and takes its delay off. Everything else stays byte for byte.
 func ExampleChange_AppendTo() {
 	encoded := []byte("\x00\x53\x72\xc1\x1f\x02\xa3\x13x-opt-delivery-time\x81\x00\x00\x01\xa2\x2d\x1b\x91\x75" + "\x00\x53\x77\xa1\x05hello")
