@@ -11,12 +11,15 @@ import (
 
 // Reasons that a program can tell apart with [errors.Is]. The errors that match them have a type and
 // text of their own.
+//
+// A message that was not accepted may still have arrived. [Client.Send] says when; its error then
+// matches ErrOutcomeUnknown, not ErrNotSent.
 const (
 	ErrUnsupported    = reason("the peer lacks the feature") // also matches errors.ErrUnsupported
 	ErrNoReplyTo      = reason("the message has no reply-to")
 	ErrWrongKind      = reason("the body is of another kind")
 	ErrNotSent        = reason("not sent")                 // the message will never arrive
-	ErrNotAccepted    = reason("not accepted by the peer") // also matches ErrNotSent
+	ErrNotAccepted    = reason("not accepted by the peer") // usually also matches ErrNotSent
 	ErrReleased       = reason("released by the peer")     // no queue took it; also matches ErrNotAccepted
 	ErrOutcomeUnknown = reason("outcome unknown")          // the message may have arrived, or arrive later
 	ErrGraceOverrun   = reason("handlers outlasted the grace")
@@ -49,11 +52,12 @@ func (r reason) mark(err error) error { return &markedError{err, r} }
 func (r reason) because(why string) error { return r.mark(errors.New(why)) }
 
 type markedError struct {
-	error
+	err    error
 	reason reason
 }
 
-func (e *markedError) Unwrap() error        { return e.error }
+func (e *markedError) Error() string        { return e.err.Error() }
+func (e *markedError) Unwrap() error        { return e.err }
 func (e *markedError) Is(target error) bool { return errors.Is(e.reason, target) }
 
 // A WireError reports malformed AMQP, or a malformed selector: what was read, where, and why.
