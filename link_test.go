@@ -1196,7 +1196,10 @@ func TestLeaveAndUnsubscribeInAnyOrder(t *testing.T) {
 
 // If opening a durable subscription fails, no closing detach is sent that would end it.
 func TestFailedOpenKeepsDurableSubscription(t *testing.T) {
-	t.Parallel()
+	synctest.Test(t, testFailedOpenKeepsDurableSubscription)
+}
+
+func testFailedOpenKeepsDurableSubscription(t *testing.T) {
 	noFilter := func(a amqptest.Attach) amqptest.Answer { return amqptest.Answer{NoEcho: a.Receiver} }
 	for _, row := range []struct {
 		name   string

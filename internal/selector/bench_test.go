@@ -1,6 +1,12 @@
 package selector
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
 
 // typical returns typical selectors.
 func typical() []string {
@@ -48,6 +54,32 @@ func BenchmarkEvalBytes(b *testing.B) {
 					return OfText(subject)
 				})
 			}
+		})
+	}
+}
+
+// hostileLimit is far more than any of the hostile inputs needs.
+const hostileLimit = 2 * time.Second
+
+func BenchmarkHostile(b *testing.B) {
+	for name, s := range hostile() {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				evaluateAndPrint(b, name, mustParse(b, s))
+			}
+			require.Less(b, b.Elapsed()/time.Duration(b.N), hostileLimit)
+		})
+	}
+}
+
+func BenchmarkLikeNearMisses(b *testing.B) {
+	for _, p := range nearMisses() {
+		e := mustParse(b, "a LIKE '"+p+"'")
+		b.Run(fmt.Sprintf("%.20s", p), func(b *testing.B) {
+			for b.Loop() {
+				requireMiss(b, e)
+			}
+			require.Less(b, b.Elapsed()/time.Duration(b.N), hostileLimit)
 		})
 	}
 }

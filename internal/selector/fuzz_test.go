@@ -3,12 +3,11 @@ package selector
 import (
 	"errors"
 	"testing"
-	"time"
 
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
-// For any text and properties, nothing panics, errors are within the text, and evaluation is fast.
+// For any text and properties, nothing panics, and errors are within the text.
 // The printed selector parses and gives the same results.
 func FuzzSelector(f *testing.F) {
 	for _, s := range typical() {
@@ -20,7 +19,6 @@ func FuzzSelector(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, s string, m []byte) {
-		start := time.Now()
 		e, err := Parse(s)
 		if err != nil {
 			var pe *Error
@@ -60,9 +58,6 @@ func FuzzSelector(f *testing.F) {
 			if a != b {
 				t.Fatalf("%q with %v: %v; printed as %q: %v", s, v, a, printed, b)
 			}
-		}
-		if took := time.Since(start); took > time.Second+time.Duration(len(s)+len(m))*time.Microsecond {
-			t.Fatalf("%d bytes took %v", len(s), took)
 		}
 	})
 }

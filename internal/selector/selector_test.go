@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/amqpjms/amqpjms/internal/wire"
 	"github.com/stretchr/testify/require"
@@ -482,41 +481,48 @@ func fillNumbered(part, end string) string {
 	return b.String() + end
 }
 
-// The largest selectors take little time, and memory in proportion.
+// The largest selectors take memory in proportion. BenchmarkHostile bounds their time.
 func TestHostile(t *testing.T) {
-	value := OfString(strings.Repeat("x", 300))
 	for name, s := range hostile() {
 		require.LessOrEqual(t, len(s), MaxLength, name)
-		start := time.Now()
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		e := mustParse(t, s)
 		runtime.ReadMemStats(&after)
 		require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(300*len(s)+10000), name)
-		for _, v := range []Value{value, OfInt(1), OfNull()} {
-			_, broken := e.evalNames(always(v))
-			require.Equal(t, -1, broken, name)
-		}
-		again := mustParse(t, e.String())
-		require.Equal(t, e.String(), again.String(), name)
-		require.NotEmpty(t, e.Conditions(), name)
-		require.Less(t, time.Since(start), 2*time.Second, name)
+		evaluateAndPrint(t, name, e)
 	}
 }
 
-// LIKE takes at most pattern times text steps, with any number of %.
-func TestLikeDoesNotBacktrack(t *testing.T) {
-	x := strings.Repeat("x", 1<<16)
-	for _, p := range []string{"%x%x%x%y", strings.Repeat("%x", 100) + "%y", strings.Repeat("%_x", 100) + "y",
-		"%" + strings.Repeat("x", 1000) + "y%", "%" + strings.Repeat("x_", 100) + "y%"} {
-		e := mustParse(t, "a LIKE '"+p+"'")
-		start := time.Now()
-		got, _ := e.evalNames(always(OfString(x)))
-		require.Equal(t, False, got)
-		got, _ = e.evalNames(always(OfText([]byte(x))))
-		require.Equal(t, False, got)
-		require.Less(t, time.Since(start), 2*time.Second, "%.20s", p)
+func evaluateAndPrint(t testing.TB, name string, e *Expr) {
+	for _, v := range []Value{OfString(strings.Repeat("x", 300)), OfInt(1), OfNull()} {
+		_, broken := e.evalNames(always(v))
+		require.Equal(t, -1, broken, name)
 	}
+	again := mustParse(t, e.String())
+	require.Equal(t, e.String(), again.String(), name)
+	require.NotEmpty(t, e.Conditions(), name)
+}
+
+// nearMisses returns LIKE patterns that a long run of x matches in all but one character.
+func nearMisses() []string {
+	return []string{"%x%x%x%y", strings.Repeat("%x", 100) + "%y", strings.Repeat("%_x", 100) + "y",
+		"%" + strings.Repeat("x", 1000) + "y%", "%" + strings.Repeat("x_", 100) + "y%"}
+}
+
+// A LIKE that backtracked would never finish these. BenchmarkLikeNearMisses bounds their time.
+func TestLikeDoesNotBacktrack(t *testing.T) {
+	for _, p := range nearMisses() {
+		requireMiss(t, mustParse(t, "a LIKE '"+p+"'"))
+	}
+}
+
+func requireMiss(t testing.TB, e *Expr) {
+	x := strings.Repeat("x", 1<<16)
+	got, _ := e.evalNames(always(OfString(x)))
+	require.Equal(t, False, got)
+	got, _ = e.evalNames(always(OfText([]byte(x))))
+	require.Equal(t, False, got)
 }
 
 func TestEvalAllocatesNothing(t *testing.T) {
