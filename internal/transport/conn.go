@@ -40,6 +40,7 @@ type Conn struct {
 	mu       sync.Mutex    // guards the fields below
 	filled   sync.Cond     // the flusher has work
 	drained  sync.Cond     // out has room
+	partial  []byte        // the start of a frame whose rest go-amqp has yet to write
 	out      []byte        // frames that wait for the flusher
 	timeout  time.Duration // of each write, or 0
 	links    map[linkKey]*Link

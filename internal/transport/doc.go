@@ -4,7 +4,11 @@
 // messages have left, whether a queue pre-settles, and the credit of each sender. go-amqp's own count
 // wraps when a peer takes back credit that is already used, so senders wait in [Link.AwaitRoom].
 //
-// These are all its changes. goamqp_test.go shows on plain go-amqp that each is still needed.
+// Nothing may depend on when go-amqp writes a frame, or on how it splits its frames into writes, since a
+// user's build can pick a newer version. A caller whose next step must follow a frame waits until the Conn
+// has seen it: in [Link.AwaitDelivery] for a message, and in [Link.AwaitOutcome] for an outcome.
+//
+// These are all the changes to frames. goamqp_test.go shows on plain go-amqp that each is still needed.
 //
 // In both directions:
 //   - A message travels through go-amqp in an envelope, as go-amqp decodes every message, and closes

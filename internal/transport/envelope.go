@@ -57,8 +57,9 @@ func (c *Conn) envelop(f *frame, prefix []byte) []byte {
 	settled := f.flag(transferSettled) || a != nil && a.settled
 	l := r.links[link]
 	if l.noteID(f); !more || aborted {
-		l.arrived(settled && !aborted)
+		l.arrived(settled, aborted)
 	}
+	c.hideLastID(f)
 	if a == nil {
 		if !more && !aborted && len(f.payload) <= r.maxMessage {
 			return wire.AppendSize(wire.AppendDescriptor(prefix, sectionData), wire.Binary, len(f.payload))

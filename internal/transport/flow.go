@@ -26,30 +26,12 @@ type heldFrame struct {
 }
 
 // AwaitRoom waits until the peer allows the start of another message, or the link is sealed. Its only
-// error is that of ctx. Callers must take turns, each until go-amqp has written its message. The Conn
-// then holds back at most one message of the link.
+// error is that of ctx. Callers must take turns, each until [Link.AwaitDelivery] has returned. The
+// Conn then holds back at most one message of the link.
 func (l *Link) AwaitRoom(ctx context.Context) error {
-	for !l.hasRoom() {
-		select {
-		case <-l.changed:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return nil
-}
-
-func (l *Link) hasRoom() bool {
 	l.conn.mu.Lock()
 	defer l.conn.mu.Unlock()
-	return l.sealed || l.credit.left > 0 && l.session.window.left > 0
-}
-
-func (l *Link) wake() {
-	select {
-	case l.changed <- struct{}{}:
-	default:
-	}
+	return l.await(ctx, func() bool { return l.credit.left > 0 && l.session.window.left > 0 })
 }
 
 // admit counts a transfer, and reports whether it goes out now. Conn.mu is held.
@@ -61,6 +43,9 @@ func (l *Link) admit(f *frame, first bool) bool {
 	if first {
 		l.deliveries.Add(1)
 		l.credit.use()
+	}
+	if l.midway = f.flag(transferMore); !l.midway {
+		l.wake()
 	}
 	if s.window.used >= l.conn.WornAfter {
 		l.worn.Store(true)

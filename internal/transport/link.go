@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"slices"
 	"sync/atomic"
 
@@ -13,22 +14,25 @@ type Link struct {
 	session  *session
 	name     string
 	receives bool
-	changed  chan struct{} // wakes AwaitRoom
+	arriving uint32 // the delivery-id of the last received transfer; only the reader uses it
 
-	ids              numbering
 	deliveries       atomic.Uint64
 	preSettles, worn atomic.Bool
 
 	received atomic.Uint32 // a receiver's delivery-count as go-amqp has it
 
 	// Conn.mu guards these.
+	changed    chan struct{} // if not nil, wake closes it
 	maxMessage uint64
 	kept       bool // its source is durable, so no closing detach goes out
 	sealed     bool
 	credit     allowance // of a sender
-	skipped    uint32    // by how much the peer has advanced a receiver's delivery-count
-	draining   bool      // go-amqp's last flow for a receiver had the drain flag
-	firstCount uint32    // a receiver's initial delivery-count
+	midway     bool      // go-amqp has written only a part of a sender's message
+	unsettled  ledger
+	tracked    bool   // see MarkTracked; in mode second, go-amqp always does that
+	skipped    uint32 // by how much the peer has advanced a receiver's delivery-count
+	draining   bool   // go-amqp's last flow for a receiver had the drain flag
+	firstCount uint32 // a receiver's initial delivery-count
 	granted    grant
 	drain      drain
 }
@@ -39,7 +43,7 @@ func (c *Conn) attach(f *frame) {
 	if s == nil {
 		return
 	}
-	l := &Link{conn: c, session: s, name: f.text(attachName), receives: f.flag(attachRole), changed: make(chan struct{}, 1)}
+	l := &Link{conn: c, session: s, name: f.text(attachName), receives: f.flag(attachRole)}
 	if f.has(attachSource) {
 		source := wire.NewReader(f.fields[attachSource])
 		source.Descriptor()
@@ -62,7 +66,7 @@ func (c *Conn) attached(f *frame) {
 		}
 		c.in.links[f.link(attachHandle)], l.firstCount = l, f.number(attachCount, 0)
 		l.received.Store(l.firstCount)
-		l.ids.irregular.Store(f.number(attachSettleMode, 0) != 0)
+		l.tracked = f.number(attachSettleMode, 0) != 0
 		if f.has(attachMaxMessage) {
 			r := wire.NewReader(f.fields[attachMaxMessage])
 			l.maxMessage = r.Ulong()
@@ -110,13 +114,32 @@ func (c *Conn) Link(name string) *Link {
 	return &Link{conn: c, session: newSession(), sealed: true}
 }
 
-// arrived counts a delivery that is complete or aborted. l may be nil.
-func (l *Link) arrived(preSettled bool) {
-	if l == nil {
-		return
+// await waits until the link is sealed, ctx ends, or reached returns true. Conn.mu is held, except during
+// the wait.
+func (l *Link) await(ctx context.Context, reached func() bool) error {
+	for !l.sealed && !reached() {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if l.changed == nil {
+			l.changed = make(chan struct{})
+		}
+		changed := l.changed
+		l.conn.mu.Unlock()
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+		l.conn.mu.Lock()
 	}
-	if l.received.Add(1); preSettled {
-		l.preSettles.Store(true)
+	return nil
+}
+
+// wake has each call of await look again. Conn.mu is held.
+func (l *Link) wake() {
+	if l.changed != nil {
+		close(l.changed)
+		l.changed = nil
 	}
 }
 
@@ -133,6 +156,16 @@ func (l *Link) MaxMessage() uint64 {
 
 // Deliveries returns the number of messages of which any part may reach the peer.
 func (l *Link) Deliveries() uint64 { return l.deliveries.Load() }
+
+// AwaitDelivery waits until go-amqp has written the whole of a message, which it may do after its call
+// has returned, or until the link is sealed. before is the result of Deliveries from before that call.
+// AwaitDelivery reports whether any part of the message may reach the peer.
+func (l *Link) AwaitDelivery(before uint64) bool {
+	l.conn.mu.Lock()
+	defer l.conn.mu.Unlock()
+	_ = l.await(context.Background(), func() bool { return l.Deliveries() > before && !l.midway }) // cannot fail
+	return l.Deliveries() > before
+}
 
 // Seal drops all further transfers of a failed link, which makes Deliveries final. The end of the link
 // seals it too. Its session must not send on other links, as its delivery-ids may then have a gap.

@@ -20,6 +20,7 @@ func (c *Conn) outgoing(f *frame) bool {
 	case performDisposition:
 		c.restoreLastID(f)
 		c.enlistAcceptance(f)
+		c.noteOutcome(f)
 	case performFlow:
 		c.outgoingFlow(f)
 	case performOpen:

@@ -93,7 +93,6 @@ func (c *Conn) readFrame() error {
 func (c *Conn) incoming(f *frame, prefix []byte) []byte {
 	switch f.code {
 	case performTransfer:
-		c.hideLastID(f)
 		return c.envelop(f, prefix)
 	case performDisposition:
 		c.plainOutcome(f)

@@ -11,7 +11,7 @@ import (
 // gatherLimit is the number of waiting bytes from which Write blocks.
 const gatherLimit = 256 << 10
 
-// Write queues one whole frame or protocol header, as go-amqp writes them. A message must be a single
+// Write queues frames and protocol headers, however they are split into calls. A message must be a single
 // data section, whose content is sent. If sending fails, Read and the next Write return the error.
 func (c *Conn) Write(b []byte) (int, error) {
 	c.mu.Lock()
@@ -24,23 +24,44 @@ func (c *Conn) Write(b []byte) (int, error) {
 		return 0, c.err
 	case c.closing:
 		return 0, net.ErrClosed
-	case len(b) == headSize: // a protocol header or a heartbeat
-		c.out = append(c.out, b...)
-	case len(b) < headSize || uint64(binary.BigEndian.Uint32(b)) != uint64(len(b)):
-		return 0, fmt.Errorf("write of %d bytes: not one whole frame", len(b))
-	default:
-		var f frame
-		f.parse(b)
-		send := f.err == nil && c.outgoing(&f)
-		if f.err != nil {
-			return 0, fmt.Errorf("outgoing frame: %w", f.err)
-		}
-		if send {
-			c.out = append(f.appendHead(c.out, nil), f.payload...)
+	}
+	defer c.filled.Signal()
+	frames := b
+	if len(c.partial) > 0 {
+		c.partial = append(c.partial, b...)
+		frames = c.partial
+	}
+	rest, err := c.queueFrames(frames)
+	if err != nil {
+		return 0, fmt.Errorf("outgoing frame: %w", err)
+	}
+	c.partial = append(c.partial[:0], rest...)
+	return len(b), nil
+}
+
+// queueFrames queues the whole frames at the start of b, and returns the rest. c.mu is held.
+func (c *Conn) queueFrames(b []byte) (rest []byte, _ error) {
+	for len(b) >= headSize {
+		switch size := binary.BigEndian.Uint32(b); {
+		case size == headSize || isProtocolHeader(b): // a heartbeat has no body
+			c.out, b = append(c.out, b[:headSize]...), b[headSize:]
+		case size < headSize:
+			return nil, fmt.Errorf("size %d, want at least %d", size, headSize)
+		case uint64(size) > uint64(len(b)):
+			return b, nil
+		default:
+			var f frame
+			f.parse(b[:size])
+			send := f.err == nil && c.outgoing(&f)
+			if f.err != nil {
+				return nil, f.err
+			}
+			if b = b[size:]; send {
+				c.out = append(f.appendHead(c.out, nil), f.payload...)
+			}
 		}
 	}
-	c.filled.Signal()
-	return len(b), nil
+	return b, nil
 }
 
 // flush sends what Write has queued, until the connection ends.
