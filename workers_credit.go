@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -22,19 +23,23 @@ const (
 
 	// catchUpLimit ends catching up where new messages trickle in and look like returned ones.
 	catchUpLimit = 1500 * time.Millisecond
+
+	// maxKnownGroups is how many groups a run remembers. ActiveMQ keeps no more with their consumers.
+	maxKnownGroups = 1024
 )
 
 // A workFlow is the part of a run that decides when to ask for messages. The run's lock guards it.
 type workFlow struct {
 	window                               *window.Window
-	held, bytes                          int       // received and not settled
-	credit                               int       // unused credit of the link
-	handling, committing, failing, paced int       // of the held messages; failing ones have failed more than once
-	progressed                           time.Time // when a message was last settled, or none was held
-	setbacks                             int       // messages that have begun to fail since then
-	taken                                uint32    // messages so far
-	flowed                               time.Time // when credit was last issued or used
-	draining                             bool      // issue no more credit
+	held, bytes                          int               // received and not settled
+	credit                               int               // unused credit of the link
+	handling, committing, failing, paced int               // of the held messages; failing ones have failed more than once
+	progressed                           time.Time         // when a message was last settled, or none was held
+	setbacks                             int               // messages that have begun to fail since then
+	taken                                uint32            // messages so far
+	flowed                               time.Time         // when credit was last issued or used
+	draining                             bool              // issue no more credit
+	knownGroups                          map[GroupKey]bool // those that the link has had, if the window watches them
 	widening                             *time.Timer
 	caring                               *time.Timer
 }
@@ -89,10 +94,24 @@ func (r *workRun) arrived(w *work) {
 	r.taken++
 	w.overtakes = r.load().Waiting() > 0 && (w.key.IsZero() || r.queue.groups.Owner(w.key) == nil)
 	r.credit, r.held, r.bytes = r.credit-1, r.held+1, r.bytes+w.size
-	r.window.Arrived(window.Arrival{Bytes: w.size, Delivery: w.count, Grouped: !w.key.IsZero()})
+	r.window.Arrived(window.Arrival{Bytes: w.size, Delivery: w.count, Grouped: !w.key.IsZero(), NewGroup: r.meetsGroup(w.key)})
 	if r.window.Careful() && r.caring == nil {
 		r.caring = r.after(window.CareLimit, r.window.EndCare)
 	}
+}
+
+// meetsGroup notes the group of a received message, and reports whether it may be new to the link.
+// r.mu is held.
+func (r *workRun) meetsGroup(key GroupKey) bool {
+	if key.IsZero() || !r.window.WatchesGroups() || r.knownGroups[key] {
+		return false
+	}
+	if r.knownGroups == nil || len(r.knownGroups) >= maxKnownGroups {
+		r.knownGroups = map[GroupKey]bool{}
+	}
+	key.text = strings.Clone(key.text) // or it would keep its message
+	r.knownGroups[key] = true
+	return true
 }
 
 // measure lets the window grow after a call of the handler that has succeeded. Messages that are given
@@ -174,7 +193,7 @@ func (r *workRun) catchUp(ctx context.Context) {
 			return true
 		}
 		if r.held > 0 {
-			r.window.EndCare()
+			r.window.CatchUp()
 			if err := r.issueCredit(); err != nil {
 				r.lose(err)
 			}

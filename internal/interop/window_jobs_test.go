@@ -22,7 +22,8 @@ type jobQueue struct {
 	node
 	t      *testing.T
 	site   *site
-	groups int // job n is in group n % groups; 0 means no groups
+	groups int    // job n is in group n % groups; 0 means no groups
+	series string // is part of the names of groups, so a new one starts new groups
 	sent   int
 
 	mu      sync.Mutex
@@ -72,7 +73,7 @@ func (j *jobQueue) add(count int) {
 
 // groupOf returns the group of job n. No other queue has it: in the shared dead-letter queue, the broker
 // would keep the group for the consumer of another test, whose selector does not match.
-func (j *jobQueue) groupOf(n int) string { return fmt.Sprint(j.site.name, "-", n%j.groups) }
+func (j *jobQueue) groupOf(n int) string { return fmt.Sprint(j.site.name, "-", j.series, n%j.groups) }
 
 func (j *jobQueue) record(list *[]int, text string) {
 	j.mu.Lock()
@@ -131,6 +132,30 @@ func (j *jobQueue) audit(givenUp ...int) {
 		j.t.Errorf("%d of %d jobs were handled and %d dead-lettered, starting with %v; want %v dead-lettered",
 			len(j.handled), j.sent, len(j.dead), j.dead[:min(5, len(j.dead))], givenUp)
 	}
+}
+
+// auditOrder checks that the jobs before end were first handled in the order of their groups.
+func (j *jobQueue) auditOrder(end int) {
+	j.t.Helper()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	last := map[int]int{}
+	for _, n := range j.handled {
+		if n >= end {
+			continue
+		}
+		if n < last[n%j.groups] {
+			j.t.Fatalf("job %d was first handled after job %d of its group; the order was %v", n, last[n%j.groups], ranges(j.handled))
+		}
+		last[n%j.groups] = n
+	}
+}
+
+// count returns how many jobs were handled.
+func (j *jobQueue) count() int {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return len(j.handled)
 }
 
 // onShapes runs a test with 1 and 16 handlers and each number of groups, in parallel.

@@ -66,13 +66,64 @@ func TestWindowKeepsOrderOfSending(t *testing.T) {
 			close(permits)
 			j.audit()
 			stop()
-			last := map[int]int{}
-			for _, n := range j.handled {
-				if n < last[n%groups] {
-					t.Fatalf("job %d was first handled after job %d of its group; the order was %v", n, last[n%groups], ranges(j.handled))
-				}
-				last[n%groups] = n
-			}
+			j.auditOrder(j.sent)
 		}, installedRabbitMQ(), installedActiveMQ())
+	}
+}
+
+// ActiveMQ Classic does not mark the messages that a replica releases. Another that has run for long
+// takes over their groups, and must not return only some of them.
+func TestWindowKeepsOrderAfterTakeover(t *testing.T) {
+	const inherited, own = 256, 344
+	for _, interruption := range []string{"stop", "cut"} {
+		onShapes(t, interruption, []int{5}, func(t *testing.T, s *site, handlers, groups int) {
+			j, options := s.jobs(t, groups), amqpjms.ConsumeOptions{Handlers: handlers}
+			proxy := startFaultProxy(t, s.hostPort, func() proxyTaps { return proxyTaps{} })
+
+			// replica handles jobs while allowed returns true, and otherwise waits for its stop or a cut.
+			replica := func(allowed func() bool) (_ service, stop func()) {
+				consumer := dialService(t, s.broker.urlAt("amqp", proxy.hostPort), amqpjms.ClientOptions{})
+				running, cancel := context.WithCancel(t.Context())
+				var consuming sync.WaitGroup
+				consuming.Go(func() {
+					assert.NoError(t, consumer.Consume(running, j.consumer(), &options, func(ctx context.Context, v amqpjms.View) error {
+						if allowed() {
+							time.Sleep(5 * time.Millisecond) // which keeps the window small
+							return j.handle(ctx, v)
+						}
+						select {
+						case <-ctx.Done():
+						case <-running.Done():
+						}
+						return context.Canceled
+					}))
+				})
+				t.Cleanup(consuming.Wait)
+				return consumer, func() { cancel(); consuming.Wait(); consumer.close(t) }
+			}
+
+			j.add(inherited)
+			slow, stopSlow := replica(func() bool { return false })
+			j.await(func() bool { c := slow.Status().Consumers; return len(c) == 1 && c[0].Held == inherited })
+
+			var permits atomic.Int64
+			permits.Store(own + 10)
+			_, stopHeir := replica(func() bool { return permits.Add(-1) >= 0 })
+			j.series = "own"
+			j.add(own)
+			j.await(func() bool { return j.count() == own })
+			stopSlow()
+			j.await(func() bool { return j.count() == own+10 })
+			time.Sleep(4 * prefetchTime)
+			if interruption == "cut" {
+				permits.Store(int64(j.sent) * 2)
+				proxy.cut()
+			} else {
+				stopHeir()
+				replica(func() bool { return true })
+			}
+			j.audit()
+			j.auditOrder(inherited)
+		}, installedActiveMQ())
 	}
 }

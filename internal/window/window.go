@@ -51,10 +51,11 @@ type Window struct {
 	past      int // how many waiting messages may be read past
 	fruitless int // arrivals since the last success
 
-	doubtful int // arrivals to come that may have been delivered before without showing it
-	returned int // arrivals in a row that were delivered before, from the first with a group
-	carried  int // the size at the end of the last link
-	shuffled int // new messages to come until the broker's order is trusted again
+	doubtful  int // arrivals to come that may have been delivered before without showing it
+	inherited int // arrivals to come that another consumer may have released with their group
+	returned  int // arrivals in a row that were delivered before, from the first with a group
+	carried   int // the size at the end of the last link
+	shuffled  int // new messages to come until the broker's order is trusted again
 }
 
 // A Link describes the way to the broker.
@@ -65,7 +66,8 @@ type Link struct {
 	Reorders bool
 
 	// HidesReleases is set if a released message looks like a new one. Any message of a link's first
-	// full window may then be a returned one.
+	// full window may then be a returned one, and so may those that follow the start of a group, which
+	// the link may have taken over from another consumer.
 	HidesReleases bool
 
 	// CountsReleases is set if even a clean stop uses up a delivery of each held message.
@@ -81,6 +83,7 @@ type Arrival struct {
 	Bytes    int
 	Delivery int // 1 for the first
 	Grouped  bool
+	NewGroup bool // it may be the first of its group on this link; see [Window.WatchesGroups]
 }
 
 // A Load describes what a consumer holds now.
@@ -163,12 +166,23 @@ func (w *Window) worn() bool { return w.link.CountsReleases && w.last.Delivery >
 // EndCare ends the care with which a consumer starts.
 func (w *Window) EndCare() { w.careful = false }
 
+// CatchUp opens the window for the messages that may have returned. Inherited ones open it only now, or a
+// consumer that keeps meeting new groups would always hold all that it can.
+func (w *Window) CatchUp() {
+	if w.EndCare(); w.inherited > 0 {
+		w.doubtful, w.returned = max(w.doubtful, w.inherited), max(w.returned, 1)
+	}
+}
+
+// WatchesGroups reports whether [Arrival.NewGroup] matters.
+func (w *Window) WatchesGroups() bool { return w.link.Reorders && w.link.HidesReleases }
+
 // Attached notes a new link.
 func (w *Window) Attached(l Link) {
 	if w.fixed {
 		return
 	}
-	w.link, w.last, w.returned, w.doubtful = l, Arrival{}, 0, 0
+	w.link, w.last, w.returned, w.doubtful, w.inherited = l, Arrival{}, 0, 0, 0
 	if l.HidesReleases {
 		w.doubtful = w.most
 	}
@@ -179,7 +193,8 @@ func (w *Window) RoundTrip() time.Duration { return w.link.RoundTrip }
 
 // Lost notes that the link was lost while n messages were held or asked for.
 func (w *Window) Lost(n int) {
-	if w.carried = n; w.returned > 0 && w.Behind() && n <= w.most/2 {
+	hadSome := w.returned > 0 && n <= w.most/2 || w.returned == 0 && w.inherited > 0 // of the returned messages
+	if w.carried = n; hadSome && w.Behind() {
 		w.careful, w.shuffled = false, w.most
 	}
 	if w.Shuffled() {
@@ -190,7 +205,7 @@ func (w *Window) Lost(n int) {
 // Behind reports whether the broker may have returned messages that the consumer should take before it
 // returns any. It is false if that could cost them their last delivery.
 func (w *Window) Behind() bool {
-	return w.link.Reorders && (w.returned > 0 || w.last.Delivery == 0) && !w.worn()
+	return w.link.Reorders && (w.returned > 0 || w.inherited > 0 || w.last.Delivery == 0) && !w.worn()
 }
 
 // Shuffled reports whether a link was lost while the consumer was behind. The messages that it held
@@ -202,7 +217,10 @@ func (w *Window) Arrived(a Arrival) {
 	w.last, w.size, w.grouped = a, average(w.size, a.Bytes), w.grouped || a.Grouped
 	w.careful = w.careful && a.Delivery >= Suspect
 	w.fruitless = min(w.fruitless+1, w.most)
-	w.doubtful = max(w.doubtful-1, 0)
+	if a.NewGroup {
+		w.inherited = w.most
+	}
+	w.doubtful, w.inherited = max(w.doubtful-1, 0), max(w.inherited-1, 0)
 	switch {
 	case a.Delivery == 1 && w.doubtful == 0:
 		w.returned, w.shuffled = 0, max(w.shuffled-1, 0)

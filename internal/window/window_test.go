@@ -40,6 +40,30 @@ func TestSize(t *testing.T) {
 	}
 }
 
+func TestTakeoverOfGroups(t *testing.T) {
+	w := New(1, 1, 256)
+	w.Attached(Link{Reorders: true, HidesReleases: true})
+	arrive := func(n int) {
+		for i := range n {
+			w.Arrived(Arrival{Delivery: 1, Grouped: true, NewGroup: i == 0})
+		}
+	}
+	arrive(256)
+	w.CatchUp()
+	assert.False(t, w.Behind(), "a full window has come since the last new group")
+	assert.Equal(t, 1, w.Size(Load{}))
+
+	arrive(255)
+	assert.True(t, w.Behind())
+	assert.Equal(t, 1, w.Size(Load{}), "the window stays small while the consumer runs")
+	w.CatchUp()
+	assert.Equal(t, 256, w.Size(Load{}))
+
+	arrive(1)
+	w.Lost(1)
+	assert.True(t, w.Shuffled())
+}
+
 func TestTopsUp(t *testing.T) {
 	for _, row := range []struct {
 		name               string
