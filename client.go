@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
-	"github.com/amqpjms/amqpjms/internal/endpoint"
 )
 
 // ClientOptions are the settings of a [Client]. The zero ClientOptions suits most services.
@@ -63,19 +62,12 @@ type ClientOptions struct {
 // the Peer of each Producer and Consumer to its own. go-amqp never decodes its messages, so none can
 // end a link. Methods are safe for concurrent use; docs/services.md says what they guarantee.
 type Client struct {
-	options  ClientOptions
+	dialer   dialer
+	options  *ClientOptions // with their defaults
 	log      *slog.Logger
 	requests sync.Map  // has a key for each ID that a Request waits for
 	buffers  sync.Pool // of *[]byte, for encoding
 	sends    sendCounts
-
-	warnedOfUnit sync.Once // see warnOfUnit
-
-	// Only the goroutine that connects uses these: that of Dial, and then maintain.
-	endpoints  []endpoint.Endpoint // those of the URLs, and then the backups that a broker has named
-	configured int                 // how many are from URLs
-	reached    endpoint.Endpoint   // of conn, after any redirects
-	prefixed   bool                // a path is first tried with rabbitPrefix
 
 	// Close first ends consuming and then, when the handlers have finished, life.
 	life, consuming context.Context
@@ -104,13 +96,14 @@ var errClientClosed = fmt.Errorf("amqpjms: the Client is closed: %w", net.ErrClo
 func Dial(ctx context.Context, url string, o *ClientOptions) (*Client, error) {
 	c := &Client{replaced: make(chan struct{}), subscriptions: map[subscriptionKey]*subscription{}}
 	c.buffers.New = func() any { return new([]byte) }
-	if err := c.configure(url, *cmp.Or(o, &ClientOptions{})); err != nil {
+	if err := c.dialer.configure(url, *cmp.Or(o, &ClientOptions{})); err != nil {
 		return nil, err
 	}
+	c.options, c.log = c.dialer.options, c.dialer.log
 	var pause retryPause
 	var inUse error
 	for {
-		conn, err := c.connect(ctx, 0)
+		conn, err := c.dialer.connect(ctx)
 		if err == nil {
 			c.conn = conn
 			break
@@ -153,9 +146,9 @@ func (c *Client) reconnect(lost *connection, pause *retryPause) *connection {
 		var conn *connection
 		var err error
 		if redirected {
-			conn, err = c.move(lost.endpoint, info)
+			conn, err = c.dialer.move(c.life, info)
 		} else {
-			conn, err = c.connect(c.life, lost.endpoint)
+			conn, err = c.dialer.connect(c.life)
 		}
 		c.mu.Lock()
 		if c.outage = err; err == nil {
@@ -176,18 +169,6 @@ func (c *Client) reconnect(lost *connection, pause *retryPause) *connection {
 		}
 	}
 	return nil
-}
-
-// move follows the redirect with which a broker has closed a connection that was in use.
-func (c *Client) move(origin int, info map[string]any) (*connection, error) {
-	to, err := c.follow(c.reached, info)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(c.life, connectLimit)
-	defer cancel()
-	conn, err := c.reach(ctx, origin, to)
-	return conn, inconclusive(err)
 }
 
 func (c *Client) last() *connection {

@@ -42,7 +42,7 @@ func (c *Client) Unsubscribe(ctx context.Context, from Consumer) error {
 
 // complete fills in what the Client knows of a consumer.
 func (k *connection) complete(from Consumer) Consumer {
-	from.Peer, from.ClientID = k.peer, k.client.options.ClientID
+	from.Peer, from.ClientID = k.peer, k.options.ClientID
 	return from
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -37,8 +38,8 @@ var errOneSession = ErrUnsupported.because("the connection allows only one sessi
 // caller can stop waiting at any time, without cancelling anything inside go-amqp. mu and Client.mu
 // are never held together, nor while waiting for the network or calling the user's code.
 type connection struct {
-	client    *Client
-	endpoint  int
+	options   *ClientOptions
+	log       *slog.Logger
 	address   string        // host and port
 	roundTrip time.Duration // as measured while connecting
 	amqp      *amqp.Conn
@@ -59,7 +60,8 @@ type connection struct {
 	coordinates lazy[bool]
 	lanes       pace.Lanes // of transactions
 
-	warnedOfForm, warnedOfTopic sync.Once // see warnOfDelay
+	warnedOfForm, warnedOfTopic sync.Once  // see warnOfDelay
+	warnedOfUnit                *sync.Once // for all connections of the Client
 
 	oldSessions, oldSubscriptions pace.Cooldown
 	requesters                    pace.Breaker[Destination] // by their temporary destinations
@@ -185,7 +187,7 @@ func (k *connection) end(session *amqp.Session) {
 // of a session that the peer ignores.
 func (k *connection) expectAnswer(frame string) (answered func() bool) {
 	return time.AfterFunc(answerLimit, func() {
-		k.client.log.Warn("amqpjms: no answer from the peer, will reconnect", "address", k.address, "frame", frame, "waited", answerLimit)
+		k.log.Warn("amqpjms: no answer from the peer, will reconnect", "address", k.address, "frame", frame, "waited", answerLimit)
 		k.transport.Abort()
 	}).Stop
 }
@@ -216,7 +218,7 @@ func (k *connection) attach(wanted context.Context, f func(context.Context) erro
 // fits returns an error if the attach of l may exceed a frame, which would end the connection.
 func (k *connection) fits(l *Link) error {
 	const otherFields = 320
-	size, frame := len(l.Name)+len(l.Address)+len(l.Selector), min(k.transport.Peer().MaxFrame, k.client.options.Conn.MaxFrameSize)
+	size, frame := len(l.Name)+len(l.Address)+len(l.Selector), min(k.transport.Peer().MaxFrame, k.options.Conn.MaxFrameSize)
 	if uint64(size)+otherFields > uint64(frame) {
 		return Permanent(invalid("link to", quote(l.Address), fmt.Sprintf("address, name and selector of %d bytes exceed a frame of %d", size, frame)))
 	}

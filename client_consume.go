@@ -70,9 +70,10 @@ func Permanent(err error) error {
 	return &permanentError{err}
 }
 
-type permanentError struct{ error }
+type permanentError struct{ err error }
 
-func (e *permanentError) Unwrap() error        { return e.error }
+func (e *permanentError) Error() string        { return e.err.Error() }
+func (e *permanentError) Unwrap() error        { return e.err }
 func (e *permanentError) Is(target error) bool { return target == ErrPermanent }
 
 // Consume handles the messages of a consumer at least once, each group in order, until ctx ends or the
@@ -136,7 +137,7 @@ func (c *Client) consume(ctx context.Context, from Consumer, o *ConsumeOptions, 
 
 	size := options.window(from)
 	err := c.attachUntilDone(running, c.life, from, &options, m.report, func(k *connection, from Consumer, open *OpenConsumer) (bool, error) {
-		s := &consumption{conn: k, options: &options, workers: options.workers(from), canceled: ctx.Done(), monitor: m, window: size}
+		s := &consumption{client: c, conn: k, options: &options, workers: options.workers(from), canceled: ctx.Done(), monitor: m, window: size}
 		s.link = k.transport.Link(open.Receiver.LinkName())
 		if s.refusals = h.refusals; s.refusals != nil {
 			if err := k.checkTransactions(running); err != nil {

@@ -33,13 +33,14 @@ func (k *connection) view(from Consumer, envelope *amqp.Message) (View, error) {
 	m.msg = encoded // for View.Encoded, even if it is malformed
 	if delivery == transport.TooLarge {
 		err = &ValueError{What: "message from", Value: from.Destination.brief(),
-			Err: errTooLarge.mark(fmt.Errorf("larger than %d bytes (ClientOptions.MaxMessageSize)", k.client.options.MaxMessageSize))}
+			Err: errTooLarge.mark(fmt.Errorf("larger than %d bytes (ClientOptions.MaxMessageSize)", k.options.MaxMessageSize))}
 	}
 	return from.ViewRaw(m, time.Now()), err
 }
 
 // A consumption is the workPolicy of one attach of Consume.
 type consumption struct {
+	client    *Client
 	conn      *connection
 	options   *ConsumeOptions
 	workers   *Workers
@@ -57,7 +58,7 @@ type consumption struct {
 func (s *consumption) run(ctx context.Context, link workSource, h handler) (done bool, _ error) {
 	ctx, s.stop = context.WithCancelCause(ctx)
 	defer s.stop(nil)
-	s.workers.Logger = s.conn.client.log
+	s.workers.Logger = s.conn.log
 	peer := &s.conn.peer
 	s.window.Attached(window.Link{
 		RoundTrip: s.conn.roundTrip, Reorders: peer.reordersReturned(),
@@ -163,7 +164,7 @@ func (s *consumption) flushes() bool {
 
 // ending reports whether Consume is stopping, or has lost its connection.
 func (s *consumption) ending() bool {
-	return isDone(s.canceled) || s.conn.client.consuming.Err() != nil || s.conn.lost()
+	return isDone(s.canceled) || s.client.consuming.Err() != nil || s.conn.lost()
 }
 
 // deadLetter copies a message to the dead-letter queue, or makes that copy its output in a transaction.
@@ -179,7 +180,7 @@ func (s *consumption) deadLetter(ctx context.Context, d *work) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second) // so that a full queue is logged
 	defer cancel()
-	return s.conn.client.send(ctx, to, encode)
+	return s.client.send(ctx, to, encode)
 }
 
 func (s *consumption) stalled() {

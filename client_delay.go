@@ -36,7 +36,7 @@ func (k *connection) hasOwnSchedule(encoded []byte) bool {
 // them nor the producer's delay. delayed says whether there is such a delay.
 func (k *connection) checkSchedules(ctx context.Context, encoded []byte, delayed bool) error {
 	served := k.broker.servesForm(k.peer.Delay)
-	if delayed && (served || k.client.options.AssumeScheduler) {
+	if delayed && (served || k.options.AssumeScheduler) {
 		return nil
 	}
 	var m RawMessage
@@ -71,15 +71,15 @@ func (k *connection) checkSchedules(ctx context.Context, encoded []byte, delayed
 // setting or a plugin that the Client cannot see may serve it.
 func (k *connection) warnOfDelay(to Destination, form DelayForm) {
 	switch {
-	case k.client.options.AssumeScheduler:
+	case k.options.AssumeScheduler:
 	case k.broker.hasTestedDelays() && !k.broker.servesForm(form):
 		k.warnedOfForm.Do(func() {
-			k.client.log.Warn("amqpjms: the broker ignores this form of delay and delivers at once: leave ClientOptions.Peer unset, "+
+			k.log.Warn("amqpjms: the broker ignores this form of delay and delivers at once: leave ClientOptions.Peer unset, "+
 				"or set ClientOptions.AssumeScheduler if a plugin serves it", "address", k.address, "product", k.broker.Product, "form", form.String())
 		})
 	case k.broker.dropsDelayed(to):
 		k.warnedOfTopic.Do(func() {
-			k.client.log.Warn("amqpjms: Broker-J discards delayed messages to a topic unless its context variable queue.holdOnPublishEnabled is true: "+
+			k.log.Warn("amqpjms: Broker-J discards delayed messages to a topic unless its context variable queue.holdOnPublishEnabled is true: "+
 				"set that, and then ClientOptions.AssumeScheduler", "address", k.address, "destination", quoteDestination(to))
 		})
 	}

@@ -253,7 +253,7 @@ func (k *connection) openReplies() (*replyQueue, error) {
 			var envelope *amqp.Message
 			if envelope, q.err = o.Receiver.Receive(context.Background(), nil); q.err == nil {
 				if !q.deliver(k.view(from, envelope)) {
-					k.client.log.Debug("amqpjms: reply dropped, no request waits for it")
+					k.log.Debug("amqpjms: reply dropped, no request waits for it")
 				}
 				q.err = Accepted.settle(context.Background(), o.Receiver, envelope)
 			}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 )
 
@@ -86,7 +87,7 @@ func (c *Client) send(ctx context.Context, to Destination, encode encoder) error
 }
 
 func (c *Client) deliver(ctx context.Context, to Destination, encode encoder) error {
-	return c.onConnection(ctx, to, func(k *connection) error { return k.send(ctx, to, encode) })
+	return c.onConnection(ctx, to, func(k *connection) error { return k.send(ctx, &c.buffers, to, encode) })
 }
 
 // checkTarget returns an error for a destination that a Client cannot send to.
@@ -132,8 +133,8 @@ func quoteDestination(d Destination) string {
 }
 
 // send encodes a message and transfers it, unless the peer would ignore its delay.
-func (k *connection) send(ctx context.Context, to Destination, encode encoder) (err error) {
-	buffer := k.client.buffers.Get().(*[]byte)
+func (k *connection) send(ctx context.Context, buffers *sync.Pool, to Destination, encode encoder) (err error) {
+	buffer := buffers.Get().(*[]byte)
 	if *buffer, err = encode(k, (*buffer)[:0]); err == nil {
 		err = k.checkDelay(ctx, *buffer)
 	}
@@ -141,7 +142,7 @@ func (k *connection) send(ctx context.Context, to Destination, encode encoder) (
 		err = k.transfer(ctx, to, *buffer)
 	}
 	if !errors.Is(err, ErrOutcomeUnknown) && cap(*buffer) <= 4<<20 {
-		k.client.buffers.Put(buffer)
+		buffers.Put(buffer)
 	}
 	return err
 }
@@ -156,7 +157,7 @@ func (k *connection) encode(ctx context.Context, dst []byte, p Producer, m *Mess
 		return dst, Stamp{}, invalid("rest of the body (Message.More)", strconv.Itoa(m.More), "a Client sends whole messages")
 	}
 	if belowMillisecond(p.TimeToLive) || belowMillisecond(p.DeliveryDelay) {
-		k.client.warnOfUnit(&p)
+		k.warnOfUnit(&p)
 	}
 	p.Peer = k.peer
 	s, err := p.Stamp(now, NewID())
@@ -191,9 +192,9 @@ func (k *connection) encode(ctx context.Context, dst []byte, p Producer, m *Mess
 func belowMillisecond(d time.Duration) bool { return 0 < d && d < time.Millisecond }
 
 // warnOfUnit logs, once, a producer whose durations were probably meant as milliseconds.
-func (c *Client) warnOfUnit(p *Producer) {
-	c.warnedOfUnit.Do(func() {
-		c.log.Warn("amqpjms: a time to live or delay below 1 ms is sent as 1 ms: a time.Duration counts nanoseconds, in JSON too",
+func (k *connection) warnOfUnit(p *Producer) {
+	k.warnedOfUnit.Do(func() {
+		k.log.Warn("amqpjms: a time to live or delay below 1 ms is sent as 1 ms: a time.Duration counts nanoseconds, in JSON too",
 			"destination", quoteDestination(p.Destination), "ttl", p.TimeToLive, "delay", p.DeliveryDelay)
 	})
 }

@@ -36,7 +36,7 @@ func (c *Client) SendAll(ctx context.Context, p Producer, ms []*Message) ([]Send
 	var started int
 	err := c.onConnection(ctx, p.Destination, func(k *connection) (err error) {
 		clear(results)
-		started, err = k.sendAll(ctx, p, ms, results)
+		started, err = c.sendAll(ctx, k, p, ms, results)
 		return err
 	})
 	rest := err
@@ -57,7 +57,7 @@ func (c *Client) SendAll(ctx context.Context, p Producer, ms []*Message) ([]Send
 
 // sendAll is one try of SendAll. It sets the results of the messages that it has started, or the error
 // of the one that fails its check.
-func (k *connection) sendAll(ctx context.Context, p Producer, ms []*Message, results []SendResult) (started int, _ error) {
+func (c *Client) sendAll(ctx context.Context, k *connection, p Producer, ms []*Message, results []SendResult) (started int, _ error) {
 	fail := func(i int, err error) error {
 		results[i].Err = err
 		return fmt.Errorf("message at index %d: %w", i, err)
@@ -92,7 +92,7 @@ func (k *connection) sendAll(ctx context.Context, p Producer, ms []*Message, res
 	var first error
 	var arrived bool // or may have
 	k.transferAll(ctx, s, len(ms), encode, func(i int, err error) bool {
-		if err = k.client.published(p.Destination, err); err != nil {
+		if err = c.published(p.Destination, err); err != nil {
 			first = cmp.Or(first, fail(i, err))
 		}
 		started, arrived = i+1, arrived || err == nil || errors.Is(err, ErrOutcomeUnknown)

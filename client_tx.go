@@ -22,8 +22,9 @@ const (
 // process until the function that got the Tx has returned nil. After that function, its methods fail.
 // They are safe for concurrent use. Their errors match [ErrNotSent], and leave the Tx as it was.
 type Tx struct {
-	ctx  context.Context
-	conn *connection
+	ctx    context.Context
+	client *Client
+	conn   *connection
 
 	mu           sync.Mutex // guards the fields below
 	open         bool
@@ -54,7 +55,7 @@ func (c *Client) Transact(ctx context.Context, f func(*Tx) error) error {
 	if err != nil {
 		return notCommitted(err)
 	}
-	outputs, err := k.collect(ctx, f)
+	outputs, err := c.collect(ctx, k, f)
 	if err != nil || len(outputs) == 0 {
 		return err
 	}
@@ -63,7 +64,7 @@ func (c *Client) Transact(ctx context.Context, f func(*Tx) error) error {
 		k, err = c.takeOver(ctx, k.peer, outputs)
 	}
 	if err == nil {
-		err = (&committer{conn: k}).commit(ctx, []*txUnit{u})
+		err = (&committer{client: c, conn: k}).commit(ctx, []*txUnit{u})
 	} else {
 		c.sends.add(len(outputs), err)
 	}
@@ -124,14 +125,14 @@ func (c *Client) ConsumeTx(ctx context.Context, from Consumer, o *ConsumeOptions
 		}
 	}
 	return c.consume(ctx, from, &options, handler{refusals: newRefusals(), call: func(ctx context.Context, k *connection, part []*work) (err error) {
-		part[0].outputs, err = k.collect(ctx, func(tx *Tx) error { return handle(ctx, tx, part[0].view) })
+		part[0].outputs, err = c.collect(ctx, k, func(tx *Tx) error { return handle(ctx, tx, part[0].view) })
 		return err
 	}})
 }
 
 // collect returns the messages that f sends.
-func (k *connection) collect(ctx context.Context, f func(*Tx) error) ([]output, error) {
-	tx := &Tx{ctx: ctx, conn: k, open: true}
+func (c *Client) collect(ctx context.Context, k *connection, f func(*Tx) error) ([]output, error) {
+	tx := &Tx{ctx: ctx, client: c, conn: k, open: true}
 	defer tx.close() // if f fails or panics
 	if err := f(tx); err != nil {
 		return nil, err
@@ -156,7 +157,7 @@ func (tx *Tx) Reply(request View, m *Message) error {
 	if tx == nil || tx.conn == nil {
 		return errTxClosed()
 	}
-	p, reply, err := tx.conn.client.answer(request, m)
+	p, reply, err := tx.client.answer(request, m)
 	if err == nil {
 		_, err = tx.send(p, &reply, true)
 	}

@@ -45,6 +45,7 @@ type txUnit struct {
 //     yet, so the broker redelivers none.
 //  4. Accept the inputs, and commit.
 type committer struct {
+	client  *Client
 	conn    *connection
 	accept  func(context.Context, transport.TxnID, []*txUnit) error // nil for Transact
 	blocked map[Destination]bool                                    // at the last try
@@ -66,7 +67,7 @@ func (c *committer) commit(ctx context.Context, units []*txUnit) (err error) {
 	defer func() {
 		for _, u := range units {
 			if u.err != errCrowdedOut {
-				c.conn.client.sends.add(len(u.outputs), cmp.Or(u.err, err))
+				c.client.sends.add(len(u.outputs), cmp.Or(u.err, err))
 			}
 		}
 	}()
@@ -237,7 +238,7 @@ func rolledBack(err error) error {
 // A failure after the destination has taken an output of another unit proves nothing, as uncommitted
 // messages can fill a queue. From there on the units are crowded out, which keeps their order.
 func (c *committer) blame(ctx context.Context, r *txRoute) {
-	client, to := c.conn.client, r.sender.to
+	client, to := c.client, r.sender.to
 	var taken *txUnit // the first of which the destination took an output
 	crowded := false
 	for i, err := range r.errs {

@@ -33,7 +33,7 @@ type commitQueue struct {
 func newCommitQueue(s *consumption, r *workRun, refusals *refusals) *commitQueue {
 	refusals.attached()
 	q := &commitQueue{run: r, link: s.link, refusals: refusals}
-	q.committer = committer{conn: s.conn, accept: q.acceptInputs}
+	q.committer = committer{client: s.client, conn: s.conn, accept: q.acceptInputs}
 	return q
 }
 

@@ -1,0 +1,200 @@
+package amqpjms
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"math"
+	"net"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/endpoint"
+	"github.com/amqpjms/amqpjms/internal/goamqp"
+	"github.com/amqpjms/amqpjms/internal/transport"
+)
+
+// rabbitPrefix makes a host name a virtual host at RabbitMQ, which ignores any other.
+const rabbitPrefix = "vhost:"
+
+// enter connects to the virtual host of e.
+func (d *dialer) enter(ctx context.Context, e endpoint.Endpoint) (*connection, error) {
+	if e.VirtualHost != "" && !strings.HasPrefix(e.VirtualHost, rabbitPrefix) {
+		return d.enterByPath(ctx, e)
+	}
+	name := cmp.Or(e.VirtualHost, e.HostName)
+	k, answer, err := d.open(ctx, e, cmp.Or(name, e.Alias, e.Host))
+	if err == nil && answer.peer.prefixesVirtualHosts() && name != "" && !strings.HasPrefix(name, rabbitPrefix) {
+		d.log.Warn(`amqpjms: RabbitMQ uses its default virtual host, as the host name does not start with "vhost:"; name a virtual host in the URL's path`,
+			"address", k.address, "hostname", name)
+	}
+	return k, err
+}
+
+// enterByPath connects to a virtual host whose name needs rabbitPrefix only if the broker is RabbitMQ.
+// A broker names its product after it has got that name, so a wrong guess costs a second connection.
+// One with the wrong form is never used: it may be in the default virtual host.
+func (d *dialer) enterByPath(ctx context.Context, e endpoint.Endpoint) (*connection, error) {
+	var failure error
+	for _, prefixed := range []bool{d.prefixed, !d.prefixed} {
+		name := e.VirtualHost
+		if prefixed {
+			name = rabbitPrefix + name
+		}
+		k, answer, err := d.open(ctx, e, name)
+		identified := err == nil || answer.peer.hasProduct()
+		switch {
+		case !answer.asked, identified && answer.peer.prefixesVirtualHosts() == prefixed:
+			if err == nil {
+				d.prefixed = prefixed
+			}
+			return k, err
+		case err == nil:
+			k.close()
+		case identified: // the error is about the wrong form
+		case errors.Is(failure, ErrUnauthorized) != errors.Is(err, ErrUnauthorized) && failure != nil:
+			failure = inconclusive(errors.Join(err, failure))
+		default:
+			failure = errors.Join(err, failure)
+		}
+	}
+	failure = cmp.Or(failure, fmt.Errorf("amqpjms: connect to %s: different products answer", e.Address()))
+	return nil, fmt.Errorf("%w (check that the virtual host exists, and that the user may use it)", failure)
+}
+
+// A greeting is what an attempt to connect has found out, even if it failed.
+type greeting struct {
+	asked bool // the broker may have seen the host name
+	peer  Peer // zero if unknown
+}
+
+// identify returns the peer whose form of a virtual host a broker needs: the product that it names,
+// or else ClientOptions.Peer.
+func (d *dialer) identify(properties map[string]any) Peer {
+	if detected, known := DetectPeer(properties); known {
+		return detected
+	}
+	if announcesRabbitMQ(properties) { // of a version that DetectPeer does not know
+		return RabbitMQ()
+	}
+	return d.options.Peer
+}
+
+// open makes one connection, with hostName in its open frame.
+func (d *dialer) open(ctx context.Context, e endpoint.Endpoint, hostName string) (_ *connection, answer greeting, err error) {
+	o := d.options.Conn
+	var socket net.Conn
+	if o.SASLType, err = d.login(ctx, e); err == nil {
+		socket, err = d.socket(ctx, e)
+	}
+	if err != nil {
+		return nil, answer, fmt.Errorf("amqpjms: connect to %s: %w", e.Address(), err)
+	}
+	t := transport.Wrap(socket, int(o.MaxFrameSize), d.options.MaxMessageSize)
+	o.MaxFrameSize += transport.Overhead
+	o.HostName = hostName
+	conn, err := amqp.NewConn(goamqp.HideDeadline(ctx), t, &o)
+	if err == nil {
+		answer = greeting{asked: true, peer: d.identify(conn.Properties())}
+		var roundTrip time.Duration
+		if roundTrip, err = confirm(ctx, conn); err == nil {
+			return d.newConnection(e, conn, t, roundTrip), answer, nil
+		}
+	}
+	t.Abort()
+	var remote *amqp.Error
+	switch {
+	case t.Peer().Unauthorized || isCondition(err, amqp.ErrCondUnauthorizedAccess):
+		return nil, answer, fmt.Errorf("%w at %s: %w", ErrUnauthorized, e.Address(), err)
+	case errors.As(err, &remote) && fmt.Sprint(remote.Info["invalid-field"]) == "container-id":
+		return nil, answer, fmt.Errorf("%w at %s: %w", errClientIDInUse, e.Address(), err)
+	case errors.Is(err, context.DeadlineExceeded) && !answer.asked && !e.Secure:
+		err = fmt.Errorf("no AMQP handshake (check the port, and whether it needs amqps instead of amqp): %w", err)
+	case o.IdleTimeout > 0 && strings.HasSuffix(err.Error(), os.ErrDeadlineExceeded.Error()): // go-amqp hides the cause
+		err = fmt.Errorf("no answer in time (ClientOptions.Conn.IdleTimeout is %v): %w", o.IdleTimeout, err)
+	}
+	answer.asked = ctx.Err() == nil
+	return nil, answer, fmt.Errorf("amqpjms: connect to %s: %w", e.Address(), err)
+}
+
+// login returns how to authenticate at e.
+func (d *dialer) login(ctx context.Context, e endpoint.Endpoint) (amqp.SASLType, error) {
+	switch {
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
+	case d.options.Credentials != nil && (e.Secure || !d.endpoints[0].Secure):
+		user, password, err := d.options.Credentials(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("ClientOptions.Credentials: %w", err)
+		}
+		return amqp.SASLTypePlain(user, password), nil
+	case e.User() != nil:
+		password, _ := e.User().Password()
+		return amqp.SASLTypePlain(e.User().Username(), password), nil
+	}
+	return d.options.Conn.SASLType, nil
+}
+
+// socket returns a connection to an endpoint, with TLS if its URL says so.
+func (d *dialer) socket(ctx context.Context, e endpoint.Endpoint) (net.Conn, error) {
+	socket, err := d.options.DialContext(ctx, "tcp", e.Address())
+	if err != nil || !e.Secure {
+		return socket, err
+	}
+	config := cmp.Or(d.options.Conn.TLSConfig.Clone(), &tls.Config{})
+	config.ServerName = cmp.Or(config.ServerName, e.Host)
+	secured := tls.Client(socket, config)
+	if err = secured.HandshakeContext(ctx); err == nil {
+		return secured, nil
+	}
+	_ = socket.Close()
+	// A plain port answers with its own header, hangs up, or waits for more. It sends no TLS alert.
+	var op *net.OpError
+	alert := errors.As(err, &op) && op.Op == "remote error"
+	if secured.ConnectionState().Version == 0 && !alert && !errors.Is(err, context.Canceled) {
+		return nil, fmt.Errorf("no TLS handshake (check the port, and whether it needs amqp instead of amqps): %w", err)
+	}
+	return nil, err
+}
+
+// confirm begins and ends a session, as brokers refuse a connection only after they have opened it. It
+// returns the shorter of the two round trips.
+func confirm(ctx context.Context, conn *amqp.Conn) (time.Duration, error) {
+	if err := openingError(ctx, conn); err != nil {
+		return 0, err
+	}
+	start := time.Now()
+	session, err := goamqp.NewSession(ctx, conn)
+	if err != nil {
+		return 0, err
+	}
+	begun := time.Now()
+	err = session.Close(ctx)
+	return min(begun.Sub(start), time.Since(begun)), err
+}
+
+func (d *dialer) newConnection(e endpoint.Endpoint, conn *amqp.Conn, t *transport.Conn, roundTrip time.Duration) *connection {
+	peer, known := DetectPeer(conn.Properties())
+	if !known { // what was measured of a product is more exact than what it offers
+		peer, _ = DetectPeer(conn.Properties(), t.Peer().Capabilities...)
+	}
+	if e.ServiceBus {
+		peer = ServiceBus()
+	}
+	k := &connection{
+		options: d.options, log: d.log, address: e.Address(), roundTrip: roundTrip, amqp: conn, transport: t,
+		peer: cmp.Or(d.options.Peer, peer), senders: map[senderKey]*sender{}, warnedOfUnit: &d.warnedOfUnit,
+	}
+	if k.broker = peer; !peer.hasProduct() {
+		k.broker = k.peer
+	}
+	k.probes = k.broker.hidesScheduler() && !d.options.AssumeScheduler
+	k.sessions = make(chan struct{}, min(t.Peer().Sessions, int(cmp.Or(d.options.Conn.MaxSessions, math.MaxUint16))))
+	k.receiving = make(chan struct{}, max(cap(k.sessions)-1, 1))
+	k.ctx, k.cancel = context.WithCancel(context.Background())
+	return k
+}
