@@ -129,7 +129,7 @@ func (c *Client) attachUntilDone(ctx, leaving context.Context, from Consumer, o 
 			}
 			existed = true
 			pause.lasted(max(time.Since(since)-drainLimit, 0)) // which even a run that fails at once can take
-		} else if ctx.Err() == nil && !k.lost() && isRefusal(err, existed) {
+		} else if ctx.Err() == nil && !k.lost() && failsForGood(err, existed) {
 			return fmt.Errorf("amqpjms: consume from %v: %w", from.Destination, err)
 		}
 		report(err)
@@ -140,9 +140,9 @@ func (c *Client) attachUntilDone(ctx, leaving context.Context, from Consumer, o 
 	}
 }
 
-// isRefusal reports whether another attach would fail too. A source that existed may be missing only
+// failsForGood reports whether another attach would fail too. A source that existed may be missing only
 // while its broker starts.
-func isRefusal(err error, existed bool) bool {
+func failsForGood(err error, existed bool) bool {
 	const nullSource = "received detach with no error specified" // go-amqp's error has no type
 	switch {
 	case errors.Is(err, errBeginUnanswered), errors.Is(err, errAttachUnanswered):

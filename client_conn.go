@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
-	"github.com/amqpjms/amqpjms/internal/pace"
+	"github.com/amqpjms/amqpjms/internal/throttle"
 	"github.com/amqpjms/amqpjms/internal/transport"
 )
 
 const (
 	maxSenders   = 128                    // idle links that a connection keeps
 	leaveLimit   = 5 * time.Second        // for the peer to confirm the end of a link
-	flushLimit   = 2 * time.Second        // for sends in flight at Close
+	finishLimit  = 2 * time.Second        // for sends in flight at Close
 	answerLimit  = time.Minute            // after which an unanswered begin, detach or end costs the connection
 	cleanupPause = 200 * time.Millisecond // for a peer that cleans up after it has answered, and gives no sign when it is done
 )
@@ -44,8 +44,8 @@ type connection struct {
 	roundTrip time.Duration // as measured while connecting
 	amqp      *amqp.Conn
 	transport *transport.Conn
-	peer      Peer
-	broker    Peer          // as detected, even if ClientOptions.Peer differs; peer for an unknown product
+	peer      Peer          // how to address and encode: ClientOptions.Peer if that is set, and otherwise detected
+	detected  Peer          // what really answers, even if ClientOptions.Peer differs; peer for an unknown product
 	probes    bool          // delays need a test of the scheduler
 	sessions  chan struct{} // has an element for each session; one too many ends the connection
 	receiving chan struct{} // likewise for receivers, which leave a session for sending
@@ -53,18 +53,18 @@ type connection struct {
 	ctx       context.Context // ends when the connection is closed
 	cancel    func()
 	tasks     sync.WaitGroup // goroutines
-	flushing  sync.WaitGroup // those that close waits for before it closes
+	finishing sync.WaitGroup // those that close waits for before it closes
 	replies   lazy[*replyQueue]
 	scheduler lazy[bool]
 
 	coordinates lazy[bool]
-	lanes       pace.Lanes // of transactions
+	lanes       throttle.Lanes // of transactions
 
 	warnedOfForm, warnedOfTopic sync.Once  // see warnOfDelay
 	warnedOfUnit                *sync.Once // for all connections of the Client
 
-	oldSessions, oldSubscriptions pace.Cooldown
-	requesters                    pace.Breaker[Destination] // by their temporary destinations
+	oldSessions, oldSubscriptions throttle.Cooldown
+	requesters                    throttle.Breaker[Destination] // by their temporary destinations
 
 	mu      sync.Mutex // guards the fields below, and users and used of the senders
 	senders map[senderKey]*sender
@@ -89,14 +89,14 @@ func (k *connection) close() {
 	k.closed = true
 	k.trim()
 	k.mu.Unlock()
-	ctx, cancel := context.WithTimeout(k.ctx, flushLimit)
+	ctx, cancel := context.WithTimeout(k.ctx, finishLimit)
 	defer cancel()
-	await(ctx, &k.flushing)
-	defer time.AfterFunc(flushLimit, k.transport.Abort).Stop() // a write may be blocked
-	_ = k.amqp.Close()                                         // its users have got any error
+	await(ctx, &k.finishing)
+	defer time.AfterFunc(finishLimit, k.transport.Abort).Stop() // a write may be blocked
+	_ = k.amqp.Close()                                          // its users have got any error
 	k.cancel()
 	k.tasks.Wait()
-	k.flushing.Wait()
+	k.finishing.Wait()
 }
 
 // spawn calls f in a goroutine of wg. After close, f soon fails, and nobody waits for it.

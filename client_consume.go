@@ -113,9 +113,9 @@ func errNilHandler() error { return invalid("handler", "nil", "want a function")
 
 // A handler is the user's function for any kind of Consume.
 type handler struct {
-	batches  bool
-	refusals *refusals // nil without transactions
-	call     func(context.Context, *connection, []*work) error
+	batches bool
+	history *commitHistory // nil without transactions
+	call    func(context.Context, *connection, []*work) error
 }
 
 func (c *Client) consume(ctx context.Context, from Consumer, o *ConsumeOptions, h handler) error {
@@ -139,7 +139,7 @@ func (c *Client) consume(ctx context.Context, from Consumer, o *ConsumeOptions, 
 	err := c.attachUntilDone(running, c.life, from, &options, m.report, func(k *connection, from Consumer, open *OpenConsumer) (bool, error) {
 		s := &consumption{client: c, conn: k, options: &options, workers: options.workers(from), canceled: ctx.Done(), monitor: m, window: size}
 		s.link = k.transport.Link(open.Receiver.LinkName())
-		if s.refusals = h.refusals; s.refusals != nil {
+		if s.history = h.history; s.history != nil {
 			if err := k.checkTransactions(running); err != nil {
 				return errors.Is(err, ErrUnsupported), err
 			}

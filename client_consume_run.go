@@ -47,7 +47,7 @@ type consumption struct {
 	link      *transport.Link
 	window    *window.Window
 	monitor   *monitor
-	refusals  *refusals // nil without transactions
+	history   *commitHistory // nil without transactions
 	stop      context.CancelCauseFunc
 	canceled  <-chan struct{}           // by the caller of Consume; derived contexts end a moment later
 	barrier   error                     // of a message that stays at the broker, and that no later one may overtake
@@ -68,8 +68,8 @@ func (s *consumption) run(ctx context.Context, link workSource, h handler) (done
 	r.givesUp, r.batchWait, r.tally = true, s.options.BatchWait, &s.monitor.workTally
 	r.acceptRange = s.link.Accept
 	r.handle = func(ctx context.Context, part []*work) (Outcome, error) { return Accepted, h.call(ctx, s.conn, part) }
-	if s.refusals != nil {
-		r.commit, r.recall, r.seed = newCommitQueue(s, r, h.refusals).add, h.refusals.recall, h.refusals.seed
+	if s.history != nil {
+		r.commit, r.recall, r.seed = newCommitQueue(s, r, h.history).add, h.history.recall, h.history.seed
 	}
 	if s.options.UntilEmpty {
 		r.endWhenEmpty(s.link)
@@ -99,10 +99,10 @@ func (s *consumption) run(ctx context.Context, link workSource, h handler) (done
 
 func (s *consumption) view(envelope *amqp.Message) (View, error) {
 	v, err := s.conn.view(s.workers.Consumer, envelope)
-	if (errors.Is(err, errTooLarge) || errors.Is(err, errDropped)) && !s.flushes() {
+	if (errors.Is(err, errTooLarge) || errors.Is(err, errDropped)) && !s.preSettled() {
 		s.barrier = err
 	}
-	if s.refusals != nil && s.flushes() { // those that have come are still handled, or they would be lost
+	if s.history != nil && s.preSettled() { // those that have come are still handled, or they would be lost
 		s.stop(&ValueError{What: "message from", Value: s.workers.Consumer.Destination.brief(), Err: ErrUnsupported.because("pre-settled by the broker, so it cannot be in a transaction")})
 	}
 	return v, cmp.Or(s.barrier, err)
@@ -121,11 +121,11 @@ func (s *consumption) failed(ctx context.Context, part []*work, err error) decis
 	case errors.Is(d.err, errDropped):
 		return tryAgain() // the run is about to end with its link
 	case errors.Is(d.err, errTooLarge) && d.retries == 0: // not the error of a handler's Request
-		if s.stop(err); s.workers.Consumer.PreSettled || s.flushes() {
+		if s.stop(err); s.workers.Consumer.PreSettled || s.preSettled() {
 			return skipAs(Released)
 		}
 		return tryAgain() // it is released with the rest, in order
-	case curable && s.ending() && !s.flushes(): // the end may be why it failed
+	case curable && s.ending() && !s.preSettled(): // the end may be why it failed
 		log.WarnContext(ctx, "amqpjms: handler failed while its link was ending, the message returns to the broker", "error", err)
 		return tryAgain()
 	case curable && (s.options.Attempts == 0 || attempt < s.options.Attempts):
@@ -137,7 +137,7 @@ func (s *consumption) failed(ctx context.Context, part []*work, err error) decis
 		return halve()
 	case s.options.DeadLetter.IsZero():
 		log.ErrorContext(ctx, "amqpjms: message given up and rejected", "error", err)
-		s.refusals.rejected(d)
+		s.history.rejected(d)
 		return settleAs(Rejected)
 	}
 	log = log.With("to", s.options.DeadLetter.String())
@@ -149,7 +149,7 @@ func (s *consumption) failed(ctx context.Context, part []*work, err error) decis
 		log.ErrorContext(ctx, "amqpjms: cannot move a message to the dead-letter queue, will retry", "reason", summary(d.err), "error", err)
 		return tryAgain()
 	}
-	if s.refusals != nil {
+	if s.history != nil {
 		log.ErrorContext(ctx, "amqpjms: message given up, the next commit moves it to the dead-letter queue", "error", d.err)
 	} else {
 		log.ErrorContext(ctx, "amqpjms: message given up and moved to the dead-letter queue", "error", d.err)
@@ -157,9 +157,9 @@ func (s *consumption) failed(ctx context.Context, part []*work, err error) decis
 	return settleAs(Accepted)
 }
 
-// flushes is also true if the peer pre-settles without being asked to.
-func (s *consumption) flushes() bool {
-	return s.workers.flushes() || s.link.PreSettles() && !s.workers.Consumer.Browse
+// preSettled is also true if the peer pre-settles without being asked to.
+func (s *consumption) preSettled() bool {
+	return s.workers.preSettled() || s.link.PreSettles() && !s.workers.Consumer.Browse
 }
 
 // ending reports whether Consume is stopping, or has lost its connection.
@@ -173,7 +173,7 @@ func (s *consumption) deadLetter(ctx context.Context, d *work) error {
 	encode := func(k *connection, dst []byte) ([]byte, error) {
 		return k.complete(s.workers.Consumer).appendDeadLetter(dst, d.view.Encoded(), to, summary(d.err), time.Now())
 	}
-	if s.refusals != nil {
+	if s.history != nil {
 		encoded, err := encode(s.conn, nil)
 		d.outputs = []output{{to: to, encoded: encoded}}
 		return err

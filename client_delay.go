@@ -29,13 +29,13 @@ func isDelayed(encoded []byte) bool {
 // hasOwnSchedule reports whether an encoded message waits by a spelling that only this broker may serve.
 func (k *connection) hasOwnSchedule(encoded []byte) bool {
 	var m RawMessage
-	return m.Parse(encoded) == nil && m.mayBeHeld(&k.broker, nil, time.Now().UnixMilli())
+	return m.Parse(encoded) == nil && m.mayBeHeld(&k.detected, nil, time.Now().UnixMilli())
 }
 
 // checkSchedules returns an error if an encoded message has schedules, and the broker serves neither one of
 // them nor the producer's delay. delayed says whether there is such a delay.
 func (k *connection) checkSchedules(ctx context.Context, encoded []byte, delayed bool) error {
-	served := k.broker.servesForm(k.peer.Delay)
+	served := k.detected.servesForm(k.peer.Delay)
 	if delayed && (served || k.options.AssumeScheduler) {
 		return nil
 	}
@@ -49,17 +49,17 @@ func (k *connection) checkSchedules(ctx context.Context, encoded []byte, delayed
 		pending = slices.DeleteFunc(pending, func(s schedule) bool { return s == schedule{propertyScheduledDelay, true} })
 	}
 	refuse := func(advice string) error {
-		why := k.broker.Product + " would ignore it and deliver at once" + advice
+		why := k.detected.Product + " would ignore it and deliver at once" + advice
 		return &ValueError{What: pending[0].section(), Value: quote(pending[0].name), Err: ErrUnsupported.because(why)}
 	}
 	switch {
-	case len(pending) == 0 || !k.broker.hasTestedDelays():
-	case !m.mayBeHeld(&k.broker, pending, now):
+	case len(pending) == 0 || !k.detected.hasTestedDelays():
+	case !m.mayBeHeld(&k.detected, pending, now):
 		if served {
 			return refuse(": use Producer.DeliveryDelay")
 		}
 		return refuse("")
-	case k.broker.skipsKnownJobs() && !m.traces().job().IsNull():
+	case k.detected.skipsKnownJobs() && !m.traces().job().IsNull():
 		return refuse(": remove the property " + propertyJobID)
 	case k.probes:
 		return k.checkScheduler(ctx)
@@ -72,12 +72,12 @@ func (k *connection) checkSchedules(ctx context.Context, encoded []byte, delayed
 func (k *connection) warnOfDelay(to Destination, form DelayForm) {
 	switch {
 	case k.options.AssumeScheduler:
-	case k.broker.hasTestedDelays() && !k.broker.servesForm(form):
+	case k.detected.hasTestedDelays() && !k.detected.servesForm(form):
 		k.warnedOfForm.Do(func() {
 			k.log.Warn("amqpjms: the broker ignores this form of delay and delivers at once: leave ClientOptions.Peer unset, "+
-				"or set ClientOptions.AssumeScheduler if a plugin serves it", "address", k.address, "product", k.broker.Product, "form", form.String())
+				"or set ClientOptions.AssumeScheduler if a plugin serves it", "address", k.address, "product", k.detected.Product, "form", form.String())
 		})
-	case k.broker.dropsDelayed(to):
+	case k.detected.dropsDelayed(to):
 		k.warnedOfTopic.Do(func() {
 			k.log.Warn("amqpjms: Broker-J discards delayed messages to a topic unless its context variable queue.holdOnPublishEnabled is true: "+
 				"set that, and then ClientOptions.AssumeScheduler", "address", k.address, "destination", quoteDestination(to))
@@ -88,7 +88,7 @@ func (k *connection) warnOfDelay(to Destination, form DelayForm) {
 // checkScheduler returns an error unless ActiveMQ Classic runs its scheduler.
 func (k *connection) checkScheduler(ctx context.Context) error {
 	refuse := func(why error) error {
-		return &ValueError{What: "delivery delay", Value: "at " + k.broker.Product, Err: why}
+		return &ValueError{What: "delivery delay", Value: "at " + k.detected.Product, Err: why}
 	}
 	switch runs, err := k.scheduler.get(ctx, k, k.probeScheduler); {
 	case ctx.Err() != nil:
@@ -146,7 +146,7 @@ func (k *connection) isOvertaken(q *replyQueue, delay time.Duration) (bool, erro
 	}
 	// The broker logs an error if the queue is gone when the delayed message is due.
 	second, forgetSecond := q.expect(delayed)
-	k.spawn(&k.flushing, func() {
+	k.spawn(&k.finishing, func() {
 		defer forgetSecond()
 		ctx, cancel := context.WithTimeout(k.ctx, 2*delay)
 		defer cancel()

@@ -189,10 +189,10 @@ func (d *dialer) newConnection(e endpoint.Endpoint, conn *amqp.Conn, t *transpor
 		options: d.options, log: d.log, address: e.Address(), roundTrip: roundTrip, amqp: conn, transport: t,
 		peer: cmp.Or(d.options.Peer, peer), senders: map[senderKey]*sender{}, warnedOfUnit: &d.warnedOfUnit,
 	}
-	if k.broker = peer; !peer.hasProduct() {
-		k.broker = k.peer
+	if k.detected = peer; !peer.hasProduct() {
+		k.detected = k.peer
 	}
-	k.probes = k.broker.hidesScheduler() && !d.options.AssumeScheduler
+	k.probes = k.detected.hidesScheduler() && !d.options.AssumeScheduler
 	k.sessions = make(chan struct{}, min(t.Peer().Sessions, int(cmp.Or(d.options.Conn.MaxSessions, math.MaxUint16))))
 	k.receiving = make(chan struct{}, max(cap(k.sessions)-1, 1))
 	k.ctx, k.cancel = context.WithCancel(context.Background())

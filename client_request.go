@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
-	"github.com/amqpjms/amqpjms/internal/pace"
+	"github.com/amqpjms/amqpjms/internal/throttle"
 )
 
 // Request sends m like [Client.Send], and waits for the reply until ctx ends. An empty correlation id
@@ -172,14 +172,14 @@ func (c *Client) sendReply(ctx context.Context, p Producer, m *Message) error {
 			break // deliver fails likewise
 		}
 		trial := 250*time.Millisecond + 4*k.roundTrip // enough to attach and send
-		stuck := k.requesters.Do(ctx, to, trial, func(ctx context.Context) pace.Result {
+		stuck := k.requesters.Do(ctx, to, trial, func(ctx context.Context) throttle.Result {
 			switch err = deliver(ctx); {
 			case err == nil:
-				return pace.Taken
+				return throttle.Taken
 			case errors.As(err, new(*ValueError)), errors.Is(err, ErrUnsupported), c.isGone(err, to):
-				return pace.Untried
+				return throttle.Untried
 			}
-			return pace.NotTaken
+			return throttle.NotTaken
 		})
 		switch {
 		case !stuck, errors.Is(ctx.Err(), context.Canceled), c.life.Err() != nil:
@@ -195,7 +195,7 @@ func (c *Client) sendReply(ctx context.Context, p Producer, m *Message) error {
 
 // stuckError explains the error of a send to a stuck destination.
 func stuckError(to Destination, err error) error {
-	why := fmt.Errorf("the requester has taken no reply for %v", pace.Patience)
+	why := fmt.Errorf("the requester has taken no reply for %v", throttle.Patience)
 	switch {
 	case !errors.Is(err, context.Canceled): // which would look like the caller's
 		return fmt.Errorf("%w; %w", err, why)

@@ -70,7 +70,7 @@ func (c *Client) Forward(ctx context.Context, to Destination, v View) error {
 // encodeForward appends a received message to dst as it is forwarded to the connection's peer.
 func (k *connection) encodeForward(dst []byte, to Destination, v View) ([]byte, error) {
 	b, err := v.appendForward(dst, k.peer, to, time.Now())
-	if err == nil && k.broker.dropsDelayed(to) && (isDelayed(b[len(dst):]) || k.hasOwnSchedule(b[len(dst):])) {
+	if err == nil && k.detected.dropsDelayed(to) && (isDelayed(b[len(dst):]) || k.hasOwnSchedule(b[len(dst):])) {
 		k.warnOfDelay(to, DelayAbsolute)
 	}
 	return b, err
@@ -183,7 +183,7 @@ func (k *connection) encode(ctx context.Context, dst []byte, p Producer, m *Mess
 	switch {
 	case s.DeliveryDelay > 0:
 		k.warnOfDelay(p.Destination, k.peer.Delay)
-	case len(m.Annotations) > 0 && k.broker.dropsDelayed(p.Destination) && k.hasOwnSchedule(b[len(dst):]):
+	case len(m.Annotations) > 0 && k.detected.dropsDelayed(p.Destination) && k.hasOwnSchedule(b[len(dst):]):
 		k.warnOfDelay(p.Destination, DelayAbsolute)
 	}
 	return b, s, nil

@@ -159,7 +159,7 @@ func (k *connection) holdSender(key senderKey) *sender {
 		ctx, cancel := context.WithCancel(k.ctx)
 		s = &sender{senderKey: key, gate: newSendGate(), close: cancel, ready: make(chan struct{})}
 		k.senders[key] = s
-		k.spawnLocked(&k.flushing, func() { k.serveSender(ctx, s) })
+		k.spawnLocked(&k.finishing, func() { k.serveSender(ctx, s) })
 	}
 	k.uses++
 	s.users, s.used = s.users+1, k.uses

@@ -124,7 +124,7 @@ func (c *Client) ConsumeTx(ctx context.Context, from Consumer, o *ConsumeOptions
 			o.SettlementMode = nil // in mode second, an acceptance would wait for the commit that follows it
 		}
 	}
-	return c.consume(ctx, from, &options, handler{refusals: newRefusals(), call: func(ctx context.Context, k *connection, part []*work) (err error) {
+	return c.consume(ctx, from, &options, handler{history: newCommitHistory(), call: func(ctx context.Context, k *connection, part []*work) (err error) {
 		part[0].outputs, err = c.collect(ctx, k, func(tx *Tx) error { return handle(ctx, tx, part[0].view) })
 		return err
 	}})

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
-	"github.com/amqpjms/amqpjms/internal/pace"
+	"github.com/amqpjms/amqpjms/internal/throttle"
 	"github.com/amqpjms/amqpjms/internal/transport"
 )
 
@@ -120,13 +120,13 @@ func (c *committer) try(ctx context.Context, units []*txUnit, singly bool) (fail
 			l.release(nil)
 			for _, r := range routes {
 				delete(c.blocked, r.sender.to)
-				c.noteRequester(ctx, r.outputs[0], pace.Taken)
+				c.noteRequester(ctx, r.outputs[0], throttle.Taken)
 			}
 			return nil, nil
 		}
 	}
 	released := make(chan struct{})
-	k.spawn(&k.flushing, func() {
+	k.spawn(&k.finishing, func() {
 		defer close(released)
 		l.release(routes)
 	})
@@ -264,7 +264,7 @@ func (c *committer) blame(ctx context.Context, r *txRoute) {
 			if u.input != nil { // for the next transaction, if it is crowded out of this one
 				u.input.outputs = u.outputs
 			}
-		case c.noteRequester(ctx, r.outputs[i], pace.NotTaken):
+		case c.noteRequester(ctx, r.outputs[i], throttle.NotTaken):
 			u.err = Permanent(stuckError(to, notSent(to, err)))
 		default:
 			u.err = notSent(to, err)
@@ -274,8 +274,8 @@ func (c *committer) blame(ctx context.Context, r *txRoute) {
 
 // noteRequester records the result of a reply to a temporary destination, and reports whether that is
 // stuck by the rule of [Client.Reply].
-func (c *committer) noteRequester(ctx context.Context, o output, result pace.Result) (stuck bool) {
-	return o.reply && o.to.Kind.IsTemporary() && c.conn.requesters.Do(ctx, o.to, pace.Patience, func(context.Context) pace.Result { return result })
+func (c *committer) noteRequester(ctx context.Context, o output, result throttle.Result) (stuck bool) {
+	return o.reply && o.to.Kind.IsTemporary() && c.conn.requesters.Do(ctx, o.to, throttle.Patience, func(context.Context) throttle.Result { return result })
 }
 
 // A lane is the set of links of one transaction: a coordinator, and senders that no other call uses
@@ -402,7 +402,7 @@ func (l *lane) release(routes []*txRoute) {
 
 // checkTransactions returns an error unless the peer has a coordinator.
 func (k *connection) checkTransactions(ctx context.Context) error {
-	if k.peer.lacksTransactions() || k.broker.lacksTransactions() {
+	if k.peer.lacksTransactions() || k.detected.lacksTransactions() {
 		return ErrUnsupported.because("amqpjms: RabbitMQ has no transactions over AMQP 1.0")
 	}
 	_, err := k.coordinates.get(ctx, k, func() (bool, error) {
@@ -412,7 +412,7 @@ func (k *connection) checkTransactions(ctx context.Context) error {
 		}
 		defer l.release(nil)
 		err = l.coordinator.await(k.ctx)
-		if err != nil && !k.lost() && (isRefusal(err, false) || isCondition(err, amqp.ErrCondNotAllowed, amqp.ErrCondPreconditionFailed)) {
+		if err != nil && !k.lost() && (failsForGood(err, false) || isCondition(err, amqp.ErrCondNotAllowed, amqp.ErrCondPreconditionFailed)) {
 			err = ErrUnsupported.mark(fmt.Errorf("amqpjms: the peer offers no transactions: %w", err))
 		}
 		return true, err

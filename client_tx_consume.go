@@ -20,9 +20,9 @@ const fullTxBytes = 4 << 20
 // pending acceptance of the link, whichever transaction it is in.
 type commitQueue struct {
 	committer
-	run      *workRun
-	link     *transport.Link
-	refusals *refusals
+	run     *workRun
+	link    *transport.Link
+	history *commitHistory
 
 	// The run's lock guards these.
 	waiting []*job
@@ -30,9 +30,9 @@ type commitQueue struct {
 	err     error // of a commit; only a new attach shows what remains after that
 }
 
-func newCommitQueue(s *consumption, r *workRun, refusals *refusals) *commitQueue {
-	refusals.attached()
-	q := &commitQueue{run: r, link: s.link, refusals: refusals}
+func newCommitQueue(s *consumption, r *workRun, history *commitHistory) *commitQueue {
+	history.attached()
+	q := &commitQueue{run: r, link: s.link, history: history}
 	q.committer = committer{client: s.client, conn: s.conn, accept: q.acceptInputs}
 	return q
 }
@@ -57,7 +57,7 @@ func (q *commitQueue) commitAll() {
 		if q.err == nil {
 			r.unlock()
 			err := q.commit(r.working, units)
-			q.refusals.note(units, err)
+			q.history.note(units, err)
 			r.mu.Lock()
 			q.err = err
 		}
@@ -87,7 +87,7 @@ func (q *commitQueue) nextUnits() (units []*txUnit) {
 		for _, o := range w.outputs {
 			destinations, bytes = withDestination(destinations, o.to), bytes+len(o.encoded)
 		}
-		alone := q.refusals.has(w)
+		alone := q.history.has(w)
 		if i > 0 && (alone || bytes > fullTxBytes || len(destinations) > min(maxTxDestinations, q.conn.txRoom())) {
 			break
 		}
@@ -111,12 +111,12 @@ func (q *commitQueue) acceptInputs(ctx context.Context, id transport.TxnID, unit
 	return err
 }
 
-// maxRefusals bounds the memory for messages that never come back.
-const maxRefusals = 10_000
+// maxHistory bounds the memory for messages that never come back.
+const maxHistory = 10_000
 
-// refusals remembers the messages of refused commits over the attaches of one ConsumeTx. They are
+// A commitHistory remembers the messages of refused commits over the attaches of one ConsumeTx. They are
 // committed singly from then on, which shows the one that the broker refuses.
-type refusals struct {
+type commitHistory struct {
 	seed maphash.Seed // of the fingerprints in all runs
 
 	mu       sync.Mutex
@@ -130,67 +130,67 @@ type refusedCommit struct {
 	attach  int   // the last in which a message was given err
 }
 
-func newRefusals() *refusals {
-	return &refusals{seed: maphash.MakeSeed(), messages: map[uint64]refusedCommit{}}
+func newCommitHistory() *commitHistory {
+	return &commitHistory{seed: maphash.MakeSeed(), messages: map[uint64]refusedCommit{}}
 }
 
-func (f *refusals) has(w *work) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	_, ok := f.messages[w.sum]
+func (h *commitHistory) has(w *work) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	_, ok := h.messages[w.sum]
 	return ok
 }
 
-func (f *refusals) attached() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.attach++
+func (h *commitHistory) attached() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.attach++
 }
 
 // recall has a message that was refused alone start with that failure, so that it counts as an attempt.
 // Of several with the same bytes only one does, and none if a first commit may have taken the right one.
-func (f *refusals) recall(w *work) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	r := f.messages[w.sum]
+func (h *commitHistory) recall(w *work) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	r := h.messages[w.sum]
 	mayBeCommitted := r.retries == 0 && errors.Is(r.err, ErrOutcomeUnknown)
-	if r.err == nil || w.err != nil || r.attach == f.attach || mayBeCommitted && w.mayBeNew() {
+	if r.err == nil || w.err != nil || r.attach == h.attach || mayBeCommitted && w.mayBeNew() {
 		return
 	}
-	w.retries, w.uncommitted, r.attach = r.retries, r.err, f.attach
-	f.messages[w.sum] = r
+	w.retries, w.uncommitted, r.attach = r.retries, r.err, h.attach
+	h.messages[w.sum] = r
 }
 
-// rejected forgets the attempts of a message, which must reach the handler if it is sent again. f may be nil.
-func (f *refusals) rejected(w *work) {
-	if f != nil && f.has(w) {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		f.messages[w.sum] = refusedCommit{}
+// rejected forgets the attempts of a message, which must reach the handler if it is sent again. h may be nil.
+func (h *commitHistory) rejected(w *work) {
+	if h != nil && h.has(w) {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.messages[w.sum] = refusedCommit{}
 	}
 }
 
 // note remembers the result of a commit.
-func (f *refusals) note(units []*txUnit, err error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if len(f.messages) > maxRefusals {
-		clear(f.messages)
+func (h *commitHistory) note(units []*txUnit, err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.messages) > maxHistory {
+		clear(h.messages)
 	}
 	for _, u := range units {
 		switch {
 		case u.err != nil:
 		case err == nil:
-			delete(f.messages, u.input.sum)
+			delete(h.messages, u.input.sum)
 		case !errors.Is(err, errCommitRefused):
 		case len(units) == 1:
 			now := refusedCommit{retries: u.input.retries, err: err}
-			if last := f.messages[u.input.sum]; last.err != nil { // perhaps of another with the same bytes
+			if last := h.messages[u.input.sum]; last.err != nil { // perhaps of another with the same bytes
 				now.retries = max(now.retries, last.retries+1)
 			}
-			f.messages[u.input.sum] = now
+			h.messages[u.input.sum] = now
 		default:
-			f.messages[u.input.sum] = refusedCommit{}
+			h.messages[u.input.sum] = refusedCommit{}
 		}
 	}
 }

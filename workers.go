@@ -196,9 +196,9 @@ func (w *Workers) skips(v View) bool {
 	return at > 0 && time.Now().UnixMilli() > at
 }
 
-// flushes reports whether held messages must be handled before a run ends, because the broker no
-// longer has them.
-func (w *Workers) flushes() bool { return w.Consumer.PreSettled && !w.Consumer.Browse }
+// preSettled reports whether the broker no longer has the held messages, so that they must be handled
+// before a run ends.
+func (w *Workers) preSettled() bool { return w.Consumer.PreSettled && !w.Consumer.Browse }
 
 // returns reports whether a message with this outcome may be delivered again.
 func (w *Workers) returns(o Outcome) bool {

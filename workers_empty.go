@@ -152,7 +152,7 @@ func (r *workRun) readAnswer() {
 	}
 	answered, empty := e.link.Drained()
 	if !e.sent || !answered {
-		wouldLose := r.held > 0 && r.policy.flushes()
+		wouldLose := r.held > 0 && r.policy.preSettled()
 		if !wouldLose && min(time.Since(e.asking), time.Since(r.flowed)) >= askLimit {
 			r.unconfirmed(fmt.Sprintf("the broker did not say within %v whether it has more messages", askLimit))
 		}
@@ -222,7 +222,7 @@ func (links lostLinks) wait() (longest time.Duration) {
 // watchLoss tells the next run what this one had, as its link may be lost. r.mu is held.
 func (r *workRun) watchLoss() {
 	e, from := r.empty, &r.Consumer
-	if r.policy.flushes() || from.endsWithLink() {
+	if r.policy.preSettled() || from.endsWithLink() {
 		return // nothing comes back
 	}
 	held := map[identity]bool{}

@@ -31,9 +31,9 @@ type workPolicy interface {
 	// stalled is called when a handler is free but no further message can be held.
 	stalled()
 
-	// flushes reports whether the messages are pre-settled. It is the one method that is called with the
+	// preSettled reports whether the messages are pre-settled. It is the one method that is called with the
 	// lock held.
-	flushes() bool
+	preSettled() bool
 }
 
 // A workRun handles the messages of one link, for [Workers.Run] or one attach of [Client.Consume].
@@ -272,7 +272,7 @@ func (r *workRun) spawn(f func()) {
 
 // next returns a job to handle now, or nil if there is none or the run ends. r.mu is held.
 func (r *workRun) next() *job {
-	if r.end != nil || r.sorting || isDone(r.stopping) && !r.policy.flushes() {
+	if r.end != nil || r.sorting || isDone(r.stopping) && !r.policy.preSettled() {
 		return nil
 	}
 	j := r.queue.next()

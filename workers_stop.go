@@ -16,11 +16,11 @@ func (r *workRun) stop(ctx context.Context, why error) {
 	r.awaitState(grace, func() bool { return !r.window.Behind() || r.handling+r.committing == 0 })
 	r.catchUp(grace)
 	r.withdrawCredit(ctx)
-	if r.policy.flushes() {
-		r.flush(grace)
+	if r.policy.preSettled() {
+		r.handleRest(grace)
 	}
 	r.mu.Lock()
-	if first && r.lost && !r.policy.flushes() { // a loss while stopping does not hide the reason
+	if first && r.lost && !r.policy.preSettled() { // a loss while stopping does not hide the reason
 		r.end = errors.Join(why, r.end)
 	}
 	r.finish(why)
@@ -29,8 +29,8 @@ func (r *workRun) stop(ctx context.Context, why error) {
 	r.stopReceiving()
 }
 
-// flush waits until the held messages, which are pre-settled, have been handled.
-func (r *workRun) flush(grace context.Context) {
+// handleRest waits until the held messages, which are pre-settled, have been handled.
+func (r *workRun) handleRest(grace context.Context) {
 	empty := func() bool { return r.held == 0 }
 	r.awaitState(grace, empty)
 	r.stopReceiving()
@@ -70,7 +70,7 @@ func (r *workRun) releaseRest(ctx context.Context) error {
 		r.cancelHandlers()
 		overrun("handlers still running", int(n))
 	}
-	if r.policy.flushes() && !r.lost && r.held > 0 {
+	if r.policy.preSettled() && !r.lost && r.held > 0 {
 		overrun("pre-settled messages not handled", r.held)
 	}
 	r.forgetAll()

@@ -28,7 +28,7 @@ const (
 
 	horizon   = 100 * time.Millisecond // of work in the reserve
 	maxBytes  = 64 << 20
-	worn      = 16 // the delivery from which it is close to RabbitMQ's default limit of 20
+	nearLimit = 16 // the delivery from which it is close to RabbitMQ's default limit of 20
 	smoothing = 8  // the number of samples in a moving average
 )
 
@@ -159,9 +159,9 @@ func (w *Window) TopsUp(l Load) bool {
 func (w *Window) Issued(unused int) { w.toppedUp = unused > 0 }
 
 // Careful reports whether messages are taken one by one.
-func (w *Window) Careful() bool { return w.careful || w.worn() }
+func (w *Window) Careful() bool { return w.careful || w.nearLimit() }
 
-func (w *Window) worn() bool { return w.link.CountsReleases && w.last.Delivery >= worn }
+func (w *Window) nearLimit() bool { return w.link.CountsReleases && w.last.Delivery >= nearLimit }
 
 // EndCare ends the care with which a consumer starts.
 func (w *Window) EndCare() { w.careful = false }
@@ -205,7 +205,7 @@ func (w *Window) Lost(n int) {
 // Behind reports whether the broker may have returned messages that the consumer should take before it
 // returns any. It is false if that could cost them their last delivery.
 func (w *Window) Behind() bool {
-	return w.link.Reorders && (w.returned > 0 || w.inherited > 0 || w.last.Delivery == 0) && !w.worn()
+	return w.link.Reorders && (w.returned > 0 || w.inherited > 0 || w.last.Delivery == 0) && !w.nearLimit()
 }
 
 // Shuffled reports whether a link was lost while the consumer was behind. The messages that it held

@@ -1,5 +1,5 @@
-// Package pace decides how long the Client waits for a peer that is slow to clean up or to take messages.
-package pace
+// Package throttle holds the Client's calls back while a peer has no room for them, or is slow to clean up.
+package throttle
 
 import (
 	"context"
