@@ -74,15 +74,6 @@ type connection struct {
 
 func (k *connection) lost() bool { return isDone(k.amqp.Done()) }
 
-func isDone(done <-chan struct{}) bool {
-	select {
-	case <-done:
-		return true
-	default:
-		return false
-	}
-}
-
 // close gives sends in flight a moment, closes the connection, and waits for its goroutines.
 func (k *connection) close() {
 	k.mu.Lock()

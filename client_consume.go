@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/Azure/go-amqp"
@@ -113,9 +112,8 @@ func errNilHandler() error { return invalid("handler", "nil", "want a function")
 
 // A handler is the user's function for any kind of Consume.
 type handler struct {
-	batches bool
-	history *commitHistory // nil without transactions
-	call    func(context.Context, *connection, []*work) error
+	batches, transacts bool
+	call               func(context.Context, *connection, []*work) error
 }
 
 func (c *Client) consume(ctx context.Context, from Consumer, o *ConsumeOptions, h handler) error {
@@ -126,7 +124,7 @@ func (c *Client) consume(ctx context.Context, from Consumer, o *ConsumeOptions, 
 	if err := options.check(c.last().complete(from)); err != nil {
 		return err
 	}
-	m := &monitor{from: from, workTally: workTally{limit: options.Limit}, err: errors.New("the first attach is under way")}
+	m := &monitor{from: from, workTally: newWorkTally(options.Limit), err: errors.New("the first attach is under way")}
 	if err := c.addConsumer(m); err != nil {
 		return err
 	}
@@ -135,14 +133,15 @@ func (c *Client) consume(ctx context.Context, from Consumer, o *ConsumeOptions, 
 	defer cancel()
 	defer context.AfterFunc(c.consuming, cancel)()
 
-	size := options.window(from)
+	size, history := options.window(from), new(commitHistory)
 	err := c.attachUntilDone(running, c.life, from, &options, m.report, func(k *connection, from Consumer, open *OpenConsumer) (bool, error) {
 		s := &consumption{client: c, conn: k, options: &options, workers: options.workers(from), canceled: ctx.Done(), monitor: m, window: size}
 		s.link = k.transport.Link(open.Receiver.LinkName())
-		if s.history = h.history; s.history != nil {
+		if h.transacts {
 			if err := k.checkTransactions(running); err != nil {
 				return errors.Is(err, ErrUnsupported), err
 			}
+			s.tx = newCommitQueue(c, k, history)
 		}
 		if options.Attached != nil {
 			options.Attached()
@@ -218,13 +217,6 @@ func (o *ConsumeOptions) window(from Consumer) *window.Window {
 		return window.Fixed(w.Held)
 	}
 	return window.New(w.Handlers, o.Batch, max(w.Held, heldBatches*o.Batch))
-}
-
-// endsWithLink reports whether the consumer's messages are dropped when its link ends. ADDRESS::QUEUE
-// names one of Artemis's queues, which stays.
-func (c *Consumer) endsWithLink() bool {
-	d := c.Destination
-	return d.Kind.IsTopic() && c.Subscription == "" && !strings.Contains(cmp.Or(d.Address, d.Name), "::")
 }
 
 func (o *ConsumeOptions) check(from Consumer) error {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -47,7 +48,7 @@ type consumption struct {
 	link      *transport.Link
 	window    *window.Window
 	monitor   *monitor
-	history   *commitHistory // nil without transactions
+	tx        *commitQueue // nil without transactions
 	stop      context.CancelCauseFunc
 	canceled  <-chan struct{}           // by the caller of Consume; derived contexts end a moment later
 	barrier   error                     // of a message that stays at the broker, and that no later one may overtake
@@ -64,16 +65,15 @@ func (s *consumption) run(ctx context.Context, link workSource, h handler) (done
 		RoundTrip: s.conn.roundTrip, Reorders: peer.reordersReturned(),
 		HidesReleases: !peer.marksReleases(), CountsReleases: peer.countsReleases(), Miscounts: peer.miscountsCredit(),
 	})
-	r := newWorkRun(s.workers, s, link, s.window, s.options.Batch)
-	r.givesUp, r.batchWait, r.tally = true, s.options.BatchWait, &s.monitor.workTally
-	r.acceptRange = s.link.Accept
-	r.handle = func(ctx context.Context, part []*work) (Outcome, error) { return Accepted, h.call(ctx, s.conn, part) }
-	if s.history != nil {
-		r.commit, r.recall, r.seed = newCommitQueue(s, r, h.history).add, h.history.recall, h.history.seed
+	setup := workSetup{
+		Workers: s.workers, policy: s, link: link, transport: s.link, tally: s.monitor.workTally,
+		givesUp: true, batchWait: s.options.BatchWait, untilEmpty: s.options.UntilEmpty,
+		handle: func(ctx context.Context, part []*work) (Outcome, error) { return Accepted, h.call(ctx, s.conn, part) },
 	}
-	if s.options.UntilEmpty {
-		r.endWhenEmpty(s.link)
+	if s.tx != nil {
+		setup.tx = s.tx
 	}
+	r := newWorkRun(setup, s.window, s.options.Batch)
 	s.monitor.run.Store(r)
 	defer s.monitor.run.Store(nil)
 	err := r.run(ctx)
@@ -102,7 +102,7 @@ func (s *consumption) view(envelope *amqp.Message) (View, error) {
 	if (errors.Is(err, errTooLarge) || errors.Is(err, errDropped)) && !s.preSettled() {
 		s.barrier = err
 	}
-	if s.history != nil && s.preSettled() { // those that have come are still handled, or they would be lost
+	if s.tx != nil && s.preSettled() { // those that have come are still handled, or they would be lost
 		s.stop(&ValueError{What: "message from", Value: s.workers.Consumer.Destination.brief(), Err: ErrUnsupported.because("pre-settled by the broker, so it cannot be in a transaction")})
 	}
 	return v, cmp.Or(s.barrier, err)
@@ -137,24 +137,47 @@ func (s *consumption) failed(ctx context.Context, part []*work, err error) decis
 		return halve()
 	case s.options.DeadLetter.IsZero():
 		log.ErrorContext(ctx, "amqpjms: message given up and rejected", "error", err)
-		s.history.rejected(d)
+		if s.tx != nil {
+			s.tx.history.rejected(d)
+		}
 		return settleAs(Rejected)
 	}
-	log = log.With("to", s.options.DeadLetter.String())
+	return s.moveToDeadLetters(ctx, log.With("to", s.options.DeadLetter.String()), d, err)
+}
+
+// moveToDeadLetters accepts a message once it is copied to the dead-letter queue, or in one transaction
+// with that copy.
+func (s *consumption) moveToDeadLetters(ctx context.Context, log *slog.Logger, d *work, err error) decision {
+	makeCopy, done := s.sendDeadLetter, "amqpjms: message given up and moved to the dead-letter queue"
+	if s.tx != nil {
+		makeCopy, done = s.outputDeadLetter, "amqpjms: message given up, the next commit moves it to the dead-letter queue"
+	}
 	if d.err == nil || d.uncommitted == nil { // otherwise err is that of the copy
 		d.err = err // a retry repeats only the copy
-		err = s.deadLetter(ctx, d)
+		err = makeCopy(ctx, d)
 	}
 	if err != nil {
 		log.ErrorContext(ctx, "amqpjms: cannot move a message to the dead-letter queue, will retry", "reason", summary(d.err), "error", err)
 		return tryAgain()
 	}
-	if s.history != nil {
-		log.ErrorContext(ctx, "amqpjms: message given up, the next commit moves it to the dead-letter queue", "error", d.err)
-	} else {
-		log.ErrorContext(ctx, "amqpjms: message given up and moved to the dead-letter queue", "error", d.err)
-	}
+	log.ErrorContext(ctx, done, "error", d.err)
 	return settleAs(Accepted)
+}
+
+func (s *consumption) sendDeadLetter(ctx context.Context, d *work) error {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second) // so that a full queue is logged
+	defer cancel()
+	return s.client.send(ctx, s.options.DeadLetter, func(k *connection, dst []byte) ([]byte, error) { return s.appendDeadLetter(k, dst, d) })
+}
+
+func (s *consumption) outputDeadLetter(_ context.Context, d *work) error {
+	encoded, err := s.appendDeadLetter(s.conn, nil, d)
+	d.outputs = []output{{to: s.options.DeadLetter, encoded: encoded}}
+	return err
+}
+
+func (s *consumption) appendDeadLetter(k *connection, dst []byte, d *work) ([]byte, error) {
+	return k.complete(s.workers.Consumer).appendDeadLetter(dst, d.view.Encoded(), s.options.DeadLetter, summary(d.err), time.Now())
 }
 
 // preSettled is also true if the peer pre-settles without being asked to.
@@ -165,22 +188,6 @@ func (s *consumption) preSettled() bool {
 // ending reports whether Consume is stopping, or has lost its connection.
 func (s *consumption) ending() bool {
 	return isDone(s.canceled) || s.client.consuming.Err() != nil || s.conn.lost()
-}
-
-// deadLetter copies a message to the dead-letter queue, or makes that copy its output in a transaction.
-func (s *consumption) deadLetter(ctx context.Context, d *work) error {
-	to := s.options.DeadLetter
-	encode := func(k *connection, dst []byte) ([]byte, error) {
-		return k.complete(s.workers.Consumer).appendDeadLetter(dst, d.view.Encoded(), to, summary(d.err), time.Now())
-	}
-	if s.history != nil {
-		encoded, err := encode(s.conn, nil)
-		d.outputs = []output{{to: to, encoded: encoded}}
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second) // so that a full queue is logged
-	defer cancel()
-	return s.client.send(ctx, to, encode)
 }
 
 func (s *consumption) stalled() {

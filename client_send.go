@@ -124,14 +124,6 @@ func notSent(to Destination, err error) error {
 	return fmt.Errorf("%w to %s: %w", ErrNotSent, quoteDestination(to), err)
 }
 
-// quoteDestination describes a destination whose name may come from a received message.
-func quoteDestination(d Destination) string {
-	if d.IsZero() {
-		return d.String()
-	}
-	return d.Kind.String() + " " + quote(cmp.Or(d.Name, d.Address))
-}
-
 // send encodes a message and transfers it, unless the peer would ignore its delay.
 func (k *connection) send(ctx context.Context, buffers *sync.Pool, to Destination, encode encoder) (err error) {
 	buffer := buffers.Get().(*[]byte)

@@ -82,7 +82,7 @@ func (c *sendCounts) add(n int, result error) {
 // A monitor follows one call of Consume over all its attaches.
 type monitor struct {
 	from Consumer
-	workTally
+	*workTally
 	run atomic.Pointer[workRun] // nil between attaches
 
 	mu  sync.Mutex // guards the fields below

@@ -33,13 +33,6 @@ type Tx struct {
 	destinations []Destination
 }
 
-// An output is an encoded message of a transaction.
-type output struct {
-	to      Destination
-	encoded []byte
-	reply   bool // it is dropped if the requester has left
-}
-
 // Transact calls f, and if that returns nil, sends its messages in one transaction: all arrive or none.
 // Messages to one destination keep their order. f is called at most once, and its error is returned as
 // it is. docs/transactions.md says what is promised.
@@ -64,7 +57,7 @@ func (c *Client) Transact(ctx context.Context, f func(*Tx) error) error {
 		k, err = c.takeOver(ctx, k.peer, outputs)
 	}
 	if err == nil {
-		err = (&committer{client: c, conn: k}).commit(ctx, []*txUnit{u})
+		err = (&committer{client: c, conn: k}).commit(ctx, []*txUnit{u}, nil)
 	} else {
 		c.sends.add(len(outputs), err)
 	}
@@ -124,7 +117,7 @@ func (c *Client) ConsumeTx(ctx context.Context, from Consumer, o *ConsumeOptions
 			o.SettlementMode = nil // in mode second, an acceptance would wait for the commit that follows it
 		}
 	}
-	return c.consume(ctx, from, &options, handler{history: newCommitHistory(), call: func(ctx context.Context, k *connection, part []*work) (err error) {
+	return c.consume(ctx, from, &options, handler{transacts: true, call: func(ctx context.Context, k *connection, part []*work) (err error) {
 		part[0].outputs, err = c.collect(ctx, k, func(tx *Tx) error { return handle(ctx, tx, part[0].view) })
 		return err
 	}})

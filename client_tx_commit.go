@@ -23,11 +23,10 @@ const (
 )
 
 const (
-	errBlocked       = reason("the destination takes no messages for now")
-	errNoSession     = reason("no session of the connection became free")
-	errCommitRefused = reason("the broker refused the commit")
-	errTooWide       = reason("too many destinations for the connection's sessions")
-	errCrowdedOut    = reason("the work of other messages may have left no room")
+	errBlocked    = reason("the destination takes no messages for now")
+	errNoSession  = reason("no session of the connection became free")
+	errTooWide    = reason("too many destinations for the connection's sessions")
+	errCrowdedOut = reason("the work of other messages may have left no room")
 )
 
 // A txUnit is work that is committed whole or not at all: that of Transact, or of one handled message.
@@ -47,9 +46,11 @@ type txUnit struct {
 type committer struct {
 	client  *Client
 	conn    *connection
-	accept  func(context.Context, transport.TxnID, []*txUnit) error // nil for Transact
-	blocked map[Destination]bool                                    // at the last try
+	blocked map[Destination]bool // at the last try
 }
+
+// An acceptor accepts the inputs of a transaction.
+type acceptor func(context.Context, transport.TxnID, []*work) error
 
 // A txRoute has the outputs of a transaction for one destination, in order.
 type txRoute struct {
@@ -63,7 +64,7 @@ type txRoute struct {
 
 // commit commits the units together, except for those whose err it sets. After an error of its own none
 // is committed, unless that matches ErrOutcomeUnknown.
-func (c *committer) commit(ctx context.Context, units []*txUnit) (err error) {
+func (c *committer) commit(ctx context.Context, units []*txUnit, accept acceptor) (err error) {
 	defer func() {
 		for _, u := range units {
 			if u.err != errCrowdedOut {
@@ -73,7 +74,7 @@ func (c *committer) commit(ctx context.Context, units []*txUnit) (err error) {
 	}()
 	for rest, renewed := slices.Clone(units), false; len(rest) > 0; {
 		var failed []*txRoute
-		failed, err = c.try(ctx, rest, renewed && len(rest) > 1)
+		failed, err = c.try(ctx, rest, accept, renewed && len(rest) > 1)
 		ended := errors.Is(err, errLinkEnded) || err == nil && slices.ContainsFunc(failed, func(r *txRoute) bool { return slices.ContainsFunc(r.errs, endsLink) })
 		switch {
 		case ended && !renewed: // if an output has ended the link, sending singly shows which
@@ -95,7 +96,7 @@ func (c *committer) commit(ctx context.Context, units []*txUnit) (err error) {
 }
 
 // try runs one transaction. If it returns routes, they have failed, and nothing is committed.
-func (c *committer) try(ctx context.Context, units []*txUnit, singly bool) (failed []*txRoute, err error) {
+func (c *committer) try(ctx context.Context, units []*txUnit, accept acceptor, singly bool) (failed []*txRoute, err error) {
 	k, routes := c.conn, routesOf(units)
 	l, err := k.claimLane(ctx, len(routes))
 	if err != nil {
@@ -110,8 +111,8 @@ func (c *committer) try(ctx context.Context, units []*txUnit, singly bool) (fail
 		}
 	}
 	if err == nil && len(failed) == 0 {
-		if err = l.awaitCredit(ctx); err == nil && c.accept != nil {
-			err = c.accept(ctx, l.id, units)
+		if err = l.awaitCredit(ctx); err == nil && accept != nil {
+			err = accept(ctx, l.id, inputsOf(units))
 		}
 		if err == nil {
 			err = l.commit(ctx)
@@ -138,6 +139,14 @@ func (c *committer) try(ctx context.Context, units []*txUnit, singly bool) (fail
 		err = cmp.Or(k.amqp.Err(), error(&amqp.ConnError{}))
 	}
 	return failed, err
+}
+
+func inputsOf(units []*txUnit) []*work {
+	inputs := make([]*work, len(units))
+	for i, u := range units {
+		inputs[i] = u.input
+	}
+	return inputs
 }
 
 func routesOf(units []*txUnit) (routes []*txRoute) {

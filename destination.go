@@ -344,3 +344,11 @@ func (p *Peer) prefix(kind DestinationKind) string {
 	}
 	return ""
 }
+
+// quoteDestination describes a destination whose name may come from a received message.
+func quoteDestination(d Destination) string {
+	if d.IsZero() {
+		return d.String()
+	}
+	return d.Kind.String() + " " + quote(cmp.Or(d.Name, d.Address))
+}

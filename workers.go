@@ -99,15 +99,14 @@ func (w *Workers) run(ctx context.Context, link workSource, handle func(context.
 	if handle == nil {
 		return invalid("workers: handler", "nil", "want a function")
 	}
-	r := newWorkRun(w, w, link, window.Fixed(w.Held), 1)
-	r.handle = func(ctx context.Context, part []*work) (Outcome, error) {
+	call := func(ctx context.Context, part []*work) (Outcome, error) {
 		o, err := handle(ctx, part[0].view)
 		if err == nil && o > ModifiedUndeliverableHere {
 			err = invalid("outcome", strconv.Itoa(int(o)), "want 1 to 5")
 		}
 		return cmp.Or(o, Accepted), err
 	}
-	return r.run(ctx)
+	return newWorkRun(workSetup{Workers: w, policy: w, link: link, handle: call, tally: newWorkTally(0)}, window.Fixed(w.Held), 1).run(ctx)
 }
 
 // check returns an error for a setting, which the user has made in a struct of the named type.

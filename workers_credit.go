@@ -2,6 +2,7 @@ package amqpjms
 
 import (
 	"context"
+	"hash/maphash"
 	"math"
 	"slices"
 	"strings"
@@ -159,8 +160,11 @@ const errWorkDone = reason("the work is done")
 type workTally struct {
 	limit                     int // of handled and givenUp together; 0 for none
 	handled, retried, givenUp atomic.Int64
-	lostLinks                 lostLinks // for an emptyWatch; the lock of the current run guards it
+	seed                      maphash.Seed // of fingerprints
+	lostLinks                 lostLinks    // for an emptyWatch; the lock of the current run guards it
 }
+
+func newWorkTally(limit int) *workTally { return &workTally{limit: limit, seed: maphash.MakeSeed()} }
 
 // left returns how many more messages the consumer may finish.
 func (t *workTally) left() int {

@@ -1,13 +1,12 @@
 package amqpjms
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"hash/maphash"
 	"slices"
+	"strings"
 	"time"
-
-	"github.com/amqpjms/amqpjms/internal/transport"
 )
 
 const (
@@ -39,8 +38,6 @@ const errUnconfirmed = reason("the source may not be empty")
 // message precedes starts a batch that is not full. Two in a row end the run, if both were asked for
 // while no message was held or expected back.
 type emptyWatch struct {
-	link *transport.Link
-
 	held        map[*work]identity
 	lastSettled identity
 	lastNew     time.Time // when a message last arrived that had not been given up before
@@ -50,14 +47,6 @@ type emptyWatch struct {
 	counts    bool      // it was sent while nothing was held or expected
 	dry       bool      // no message has come since the last question that was answered
 	confirmed time.Time // when the first answer that counts came, or zero
-}
-
-// endWhenEmpty gives a run a watch. Call it before run, and after the tally is set.
-func (r *workRun) endWhenEmpty(link *transport.Link) {
-	r.empty = &emptyWatch{link: link, held: map[*work]identity{}}
-	if lost := r.tally.lostLinks; len(lost) > 0 {
-		r.seed = lost[0].seed
-	}
 }
 
 // awaitsAnswer and isDry are false for a run without a watch.
@@ -141,7 +130,7 @@ func (r *workRun) ask() {
 		e.asking = time.Now()
 	}
 	// The last answer leaves no credit, so that no message arrives when no handler will start.
-	e.sent = e.link.Drain(r.taken, uint32(r.credit), !e.confirmed.IsZero())
+	e.sent = r.transport.Drain(r.taken, uint32(r.credit), !e.confirmed.IsZero())
 }
 
 // readAnswer acts on the broker's answer, or on the lack of one. r.mu is held.
@@ -150,7 +139,7 @@ func (r *workRun) readAnswer() {
 	if e.asking.IsZero() {
 		return
 	}
-	answered, empty := e.link.Drained()
+	answered, empty := r.transport.Drained()
 	if !e.sent || !answered {
 		wouldLose := r.held > 0 && r.policy.preSettled()
 		if !wouldLose && min(time.Since(e.asking), time.Since(r.flowed)) >= askLimit {
@@ -197,7 +186,6 @@ func (w *work) mayBeNew() bool { return w.count == 1 && identify(w).id.IsZero() 
 type lostLink struct {
 	held        map[identity]bool // those that have not come back
 	lastSettled identity          // if any outcome was lost, this one was
-	seed        maphash.Seed      // of fingerprints, which later runs must use too
 	until       time.Time         // after that, another consumer is assumed to have them
 }
 
@@ -234,5 +222,12 @@ func (r *workRun) watchLoss() {
 		wait = takeBackLimit
 	}
 	expected := slices.DeleteFunc(r.tally.lostLinks, func(l lostLink) bool { return time.Until(l.until) <= 0 })
-	r.tally.lostLinks = append(expected, lostLink{held, e.lastSettled, r.seed, time.Now().Add(wait)})
+	r.tally.lostLinks = append(expected, lostLink{held, e.lastSettled, time.Now().Add(wait)})
+}
+
+// endsWithLink reports whether the consumer's messages are dropped when its link ends. ADDRESS::QUEUE
+// names one of Artemis's queues, which stays.
+func (c *Consumer) endsWithLink() bool {
+	d := c.Destination
+	return d.Kind.IsTopic() && c.Subscription == "" && !strings.Contains(cmp.Or(d.Address, d.Name), "::")
 }

@@ -98,7 +98,7 @@ func (r *workRun) handled(j *job, d decision, err error) *job {
 		w.decision = d
 	}
 	switch {
-	case r.commit != nil && d == settleAs(Accepted):
+	case r.tx != nil && d == settleAs(Accepted):
 		return r.awaitCommit(j)
 	case !r.returns(d.outcome):
 		return r.conclude(j)
@@ -169,7 +169,7 @@ func (r *workRun) conclude(j *job) *job {
 		for n < len(rest) && rest[n].index == rest[n-1].index+1 {
 			n++
 		}
-		if n == 1 || !r.acceptRange(rest[0].index, uint32(n)) {
+		if n == 1 || !r.transport.Accept(rest[0].index, uint32(n)) {
 			err = r.settle(r.working, rest[:n])
 		}
 		rest = rest[n:]
@@ -180,33 +180,6 @@ func (r *workRun) conclude(j *job) *job {
 	r.settled(j.part, err)
 	r.queue.remove(j, len(j.part))
 	return r.proceed()
-}
-
-// awaitCommit frees the handler of a job whose message is to be accepted in a transaction.
-func (r *workRun) awaitCommit(j *job) *job {
-	r.mu.Lock()
-	defer r.unlock()
-	r.measure(j.part, r.vacate(j))
-	r.committing++
-	r.commit(j)
-	return r.proceed()
-}
-
-// committed ends the wait for a commit. After an error the message fails as if in its handler, or is
-// released if the run ends. r.mu is held.
-func (r *workRun) committed(j *job, err error) {
-	r.committing--
-	if err != nil {
-		w := j.part[0]
-		if errors.Is(err, ErrOutcomeUnknown) && time.Since(j.since) < takeBackWait { // it may never come back
-			r.empty.settled(w)
-		}
-		w.decision, w.outputs, w.uncommitted = tryAgain(), nil, err
-		r.queue.resume(j)
-		return
-	}
-	r.settled(j.part, nil)
-	r.queue.remove(j, 1)
 }
 
 // settle tells the broker the outcomes of messages, in order. It releases those that have none.

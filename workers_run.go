@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/maphash"
 	"runtime"
 	"sync"
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/transport"
 	"github.com/amqpjms/amqpjms/internal/window"
 )
 
@@ -34,6 +34,22 @@ type workPolicy interface {
 	// preSettled reports whether the messages are pre-settled. It is the one method that is called with the
 	// lock held.
 	preSettled() bool
+}
+
+// A workSetup holds what a run is given. It does not change during the run.
+type workSetup struct {
+	*Workers
+	policy workPolicy
+	link   workSource
+	handle func(context.Context, []*work) (Outcome, error)
+	tally  *workTally
+
+	// Only a Client sets the fields below.
+	transport  *transport.Link // the same link, below go-amqp
+	tx         workCommitter   // nil without transactions
+	givesUp    bool            // a group continues after any outcome, even if the message comes back
+	batchWait  time.Duration
+	untilEmpty bool
 }
 
 // A workRun handles the messages of one link, for [Workers.Run] or one attach of [Client.Consume].
@@ -67,26 +83,13 @@ type workPolicy interface {
 // call of the user's code, which includes the logger. Release it with unlock. A job
 // that next has returned belongs to its goroutine until that pauses or settles it.
 type workRun struct {
-	*Workers
-	policy    workPolicy
-	link      workSource
-	handle    func(context.Context, []*work) (Outcome, error)
-	givesUp   bool // a group continues after any outcome, even if the message comes back
-	batchWait time.Duration
-	tally     *workTally
-	empty     *emptyWatch // nil unless the run ends when the broker has no more
-
-	acceptRange func(index, n uint32) bool // for batches; see transport.Link.Accept
-
-	// These are nil without transactions; see commitQueue.
-	commit func(*job)  // accepts the message later, and then calls committed
-	recall func(*work) // adds what earlier runs know of a new message
+	workSetup
+	empty *emptyWatch // nil without untilEmpty
 
 	stopping       <-chan struct{} // the caller's context
 	working        context.Context // of handlers; it ends with the link, or after Grace
 	cancelHandlers func()
-	stopReceiving  func()       // ends the receiving goroutine, and takes what has arrived
-	seed           maphash.Seed // of fingerprints
+	stopReceiving  func() // ends the receiving goroutine, and takes what has arrived
 	handlers       sync.WaitGroup
 
 	mu sync.Mutex // guards the fields below
@@ -105,12 +108,15 @@ type workRun struct {
 	lost     bool          // the link
 }
 
-func newWorkRun(w *Workers, policy workPolicy, link workSource, size *window.Window, batch int) *workRun {
-	return &workRun{
-		Workers: w, policy: policy, link: link, seed: maphash.MakeSeed(), workFlow: workFlow{window: size},
-		queue: newWorkQueue(w.Handlers, batch), tally: new(workTally), sorting: size.Shuffled(), ended: make(chan struct{}),
-		running: map[*job]struct{}{}, paused: map[*job]*time.Timer{}, absent: map[uint64][]*absence{},
+func newWorkRun(s workSetup, size *window.Window, batch int) *workRun {
+	r := &workRun{
+		workSetup: s, workFlow: workFlow{window: size}, queue: newWorkQueue(s.Handlers, batch), sorting: size.Shuffled(),
+		ended: make(chan struct{}), running: map[*job]struct{}{}, paused: map[*job]*time.Timer{}, absent: map[uint64][]*absence{},
 	}
+	if s.untilEmpty {
+		r.empty = &emptyWatch{held: map[*work]identity{}}
+	}
+	return r
 }
 
 // run handles messages until ctx or the link ends, and returns the reason.
@@ -228,12 +234,12 @@ func (r *workRun) receive(ctx context.Context) {
 func (r *workRun) take(m *amqp.Message) {
 	w := &work{message: m, arrived: time.Now()}
 	w.view, w.err = r.policy.view(m)
-	if w.sum = fingerprint(r.seed, w.view); w.err == nil {
+	if w.sum = fingerprint(r.tally.seed, w.view); w.err == nil {
 		w.key, w.err = r.key(w.view)
 	}
 	w.size, w.count = len(w.view.Encoded()), r.Consumer.Peer.deliveries(w.view)
-	if r.recall != nil {
-		r.recall(w)
+	if r.tx != nil {
+		r.tx.recall(w)
 	}
 	r.mu.Lock()
 	defer r.unlock()

@@ -1,0 +1,86 @@
+package amqpjms
+
+import (
+	"errors"
+	"sync"
+)
+
+// maxHistory bounds the memory for messages that never come back.
+const maxHistory = 10_000
+
+// A commitHistory remembers the messages of refused commits over the attaches of one ConsumeTx. They are
+// committed singly from then on, which shows the one that the broker refuses.
+type commitHistory struct {
+	mu       sync.Mutex
+	attach   int // counts the runs
+	messages map[uint64]refusedCommit
+}
+
+type refusedCommit struct {
+	retries int   // attempts so far, except that of err
+	err     error // of a commit of this message alone
+	attach  int   // the last in which a message was given err
+}
+
+func (h *commitHistory) has(w *work) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	_, ok := h.messages[w.sum]
+	return ok
+}
+
+func (h *commitHistory) attached() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.attach++; h.messages == nil {
+		h.messages = map[uint64]refusedCommit{}
+	}
+}
+
+// recall has a message that was refused alone start with that failure, so that it counts as an attempt.
+// Of several with the same bytes only one does, and none if a first commit may have taken the right one.
+func (h *commitHistory) recall(w *work) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	r := h.messages[w.sum]
+	mayBeCommitted := r.retries == 0 && errors.Is(r.err, ErrOutcomeUnknown)
+	if r.err == nil || w.err != nil || r.attach == h.attach || mayBeCommitted && w.mayBeNew() {
+		return
+	}
+	w.retries, w.uncommitted, r.attach = r.retries, r.err, h.attach
+	h.messages[w.sum] = r
+}
+
+// rejected forgets the attempts of a message, which must reach the handler if it is sent again.
+func (h *commitHistory) rejected(w *work) {
+	if h.has(w) {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.messages[w.sum] = refusedCommit{}
+	}
+}
+
+// note remembers the result of a commit.
+func (h *commitHistory) note(units []*txUnit, err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.messages) > maxHistory {
+		clear(h.messages)
+	}
+	for _, u := range units {
+		switch {
+		case u.err != nil:
+		case err == nil:
+			delete(h.messages, u.input.sum)
+		case !errors.Is(err, errCommitRefused):
+		case len(units) == 1:
+			now := refusedCommit{retries: u.input.retries, err: err}
+			if last := h.messages[u.input.sum]; last.err != nil { // perhaps of another with the same bytes
+				now.retries = max(now.retries, last.retries+1)
+			}
+			h.messages[u.input.sum] = now
+		default:
+			h.messages[u.input.sum] = refusedCommit{}
+		}
+	}
+}

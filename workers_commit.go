@@ -1,0 +1,65 @@
+package amqpjms
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/amqpjms/amqpjms/internal/transport"
+)
+
+// A workCommitter accepts the messages of a run in transactions, together with their outputs.
+type workCommitter interface {
+	// recall adds what earlier runs know of a new message.
+	recall(*work)
+
+	// add takes a job whose message is to be accepted, and later passes it to r.committed. r.mu is held.
+	add(r *workRun, j *job)
+}
+
+// An output is an encoded message of a transaction.
+type output struct {
+	to      Destination
+	encoded []byte
+	reply   bool // it is dropped if the requester has left
+}
+
+// errCommitRefused marks the error of a commit that the broker did not want.
+const errCommitRefused = reason("the broker refused the commit")
+
+// awaitCommit frees the handler of a job whose message is to be accepted in a transaction.
+func (r *workRun) awaitCommit(j *job) *job {
+	r.mu.Lock()
+	defer r.unlock()
+	r.measure(j.part, r.vacate(j))
+	r.committing++
+	r.tx.add(r, j)
+	return r.proceed()
+}
+
+// committed ends the wait for a commit. After an error the message fails as if in its handler, or is
+// released if the run ends. r.mu is held.
+func (r *workRun) committed(j *job, err error) {
+	r.committing--
+	if err != nil {
+		w := j.part[0]
+		if errors.Is(err, ErrOutcomeUnknown) && time.Since(j.since) < takeBackWait { // it may never come back
+			r.empty.settled(w)
+		}
+		w.decision, w.outputs, w.uncommitted = tryAgain(), nil, err
+		r.queue.resume(j)
+		return
+	}
+	r.settled(j.part, nil)
+	r.queue.remove(j, 1)
+}
+
+// acceptInputs accepts messages in a transaction. After an error, that must not be committed.
+func (r *workRun) acceptInputs(ctx context.Context, id transport.TxnID, inputs []*work) error {
+	r.transport.Enlist(id)
+	err := r.settle(ctx, inputs)
+	if err == nil && r.transport.Ended() { // the broker would commit the outputs without the acceptances
+		return errors.New("the consumer's link has ended")
+	}
+	return err
+}
