@@ -167,7 +167,8 @@ func (s *consumption) moveToDeadLetters(ctx context.Context, log *slog.Logger, d
 func (s *consumption) sendDeadLetter(ctx context.Context, d *work) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second) // so that a full queue is logged
 	defer cancel()
-	return s.client.send(ctx, s.options.DeadLetter, func(k *connection, dst []byte) ([]byte, error) { return s.appendDeadLetter(k, dst, d) })
+	to := s.options.DeadLetter
+	return s.client.report(to, s.client.send(ctx, to, func(k *connection, dst []byte) ([]byte, error) { return s.appendDeadLetter(k, dst, d) }))
 }
 
 func (s *consumption) outputDeadLetter(_ context.Context, d *work) error {

@@ -135,8 +135,8 @@ func (k *connection) isOvertaken(q *replyQueue, delay time.Duration) (bool, erro
 		if err != nil {
 			return false, err
 		}
-		if err := k.transfer(ctx, q.destination, encoded); err != nil {
-			return false, err
+		if v := k.transfer(ctx, q.destination, encoded); v.fate != fateSent {
+			return false, v.cause
 		}
 		p.DeliveryDelay = 0
 	}

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
-	"github.com/amqpjms/amqpjms/internal/throttle"
 )
 
 // Request sends m like [Client.Send], and waits for the reply until ctx ends. An empty correlation id
@@ -45,7 +44,7 @@ func (c *Client) Request(ctx context.Context, p Producer, m *Message) (View, err
 	var reply <-chan response
 	forget, now := func() {}, time.Now()
 	defer func() { forget() }()
-	err := c.send(ctx, p.Destination, func(k *connection, dst []byte) (_ []byte, err error) {
+	v := c.send(ctx, p.Destination, func(k *connection, dst []byte) (_ []byte, err error) {
 		if q, err = k.replies.get(ctx, k, k.openReplies); err != nil {
 			return dst, err
 		}
@@ -54,18 +53,16 @@ func (c *Client) Request(ctx context.Context, p Producer, m *Message) (View, err
 		dst, _, err = k.encode(ctx, dst, p, &request, now)
 		return dst, err
 	})
-	if err != nil {
+	if err := c.report(p.Destination, v); err != nil {
 		return View{}, err
 	}
-	v, err := q.await(ctx, reply)
-	return v, noReply(p.Destination, err)
+	view, err := q.await(ctx, reply)
+	return view, noReply(p.Destination, err)
 }
 
-// notRequested counts a request that fails before Client.send can count it, and returns its error.
+// notRequested reports a request that fails before it is sent.
 func (c *Client) notRequested(p Producer, err error) error {
-	err = notSent(p.Destination, err)
-	c.sends.add(1, err)
-	return err
+	return c.report(p.Destination, fateKept.because(err))
 }
 
 func noReply(from Destination, err error) error {
@@ -90,8 +87,9 @@ func (c *Client) requestBySelector(ctx context.Context, p Producer, m *Message, 
 	var sent bool
 	err := c.attachUntilDone(ctx, ctx, from, &ConsumeOptions{}, func(error) {}, func(k *connection, from Consumer, o *OpenConsumer) (done bool, _ error) {
 		if !sent {
-			err := c.send(ctx, p.Destination, messageEncoder(ctx, p, m, time.Now(), new(Stamp)))
-			if sent = !errors.Is(err, ErrNotSent); !sent {
+			v := c.send(ctx, p.Destination, messageEncoder(ctx, p, m, time.Now(), new(Stamp)))
+			err := c.report(p.Destination, v)
+			if sent = !v.isNotSent(); !sent {
 				return true, err
 			}
 		}
@@ -120,97 +118,6 @@ func (c *Client) requestBySelector(ctx context.Context, p Producer, m *Message, 
 		return View{}, err
 	}
 	return View{}, c.notRequested(p, err)
-}
-
-// Reply sends m to the reply-to of a request, with its delivery mode and priority, and with the
-// correlation id and group of [View.Answer] unless m has its own. If the requester has left, Reply logs
-// that and returns nil. A missing ([ErrNoReplyTo]) or malformed reply-to is a [Permanent] error. So is a
-// temporary destination that has taken nothing for 30 s, and further replies to it fail without that
-// wait until it takes one again. Other errors are those of [Client.Send].
-func (c *Client) Reply(ctx context.Context, request View, m *Message) error {
-	p, reply, err := c.answer(request, m)
-	if err != nil {
-		c.sends.add(1, err)
-		return err
-	}
-	err = c.sendReply(ctx, p, &reply)
-	if c.sends.add(1, err); err == nil || !c.isGone(err, p.Destination) {
-		return err
-	}
-	c.logDroppedReply(ctx, err)
-	return nil
-}
-
-// answer returns m as the reply to a request, and its producer.
-func (c *Client) answer(request View, m *Message) (Producer, Message, error) {
-	a, err := request.Answer(c.options.Correlation)
-	if err != nil {
-		return Producer{}, Message{}, Permanent(ErrNotSent.mark(err))
-	}
-	if m == nil {
-		return Producer{}, Message{}, notSent(a.Destination, errNilMessage())
-	}
-	reply := *m
-	reply.CorrelationID, reply.GroupID = cmp.Or(m.CorrelationID, a.CorrelationID), cmp.Or(m.GroupID, a.GroupID)
-	return Producer{Destination: a.Destination, Mode: request.DeliveryMode(), Priority: Some(uint8(request.Priority()))}, reply, nil
-}
-
-func (c *Client) logDroppedReply(ctx context.Context, err error) {
-	c.log.WarnContext(ctx, "amqpjms: reply dropped, the requester has left", "error", err)
-}
-
-// sendReply sends a reply, and keeps a requester that takes none from holding up all others. The time
-// without a connection does not count against a requester.
-func (c *Client) sendReply(ctx context.Context, p Producer, m *Message) error {
-	to := p.Destination
-	deliver := func(ctx context.Context) error {
-		return c.deliver(ctx, to, messageEncoder(ctx, p, m, time.Now(), new(Stamp)))
-	}
-	for to.Kind.IsTemporary() {
-		k, err := c.connection(ctx)
-		if err != nil {
-			break // deliver fails likewise
-		}
-		trial := 250*time.Millisecond + 4*k.roundTrip // enough to attach and send
-		stuck := k.requesters.Do(ctx, to, trial, func(ctx context.Context) throttle.Result {
-			switch err = deliver(ctx); {
-			case err == nil:
-				return throttle.Taken
-			case errors.As(err, new(*ValueError)), errors.Is(err, ErrUnsupported), c.isGone(err, to):
-				return throttle.Untried
-			}
-			return throttle.NotTaken
-		})
-		switch {
-		case !stuck, errors.Is(ctx.Err(), context.Canceled), c.life.Err() != nil:
-			return err
-		case !k.lost():
-			return Permanent(stuckError(to, err))
-		case errors.Is(err, ErrOutcomeUnknown):
-			return err
-		}
-	}
-	return deliver(ctx)
-}
-
-// stuckError explains the error of a send to a stuck destination.
-func stuckError(to Destination, err error) error {
-	why := fmt.Errorf("the requester has taken no reply for %v", throttle.Patience)
-	switch {
-	case !errors.Is(err, context.Canceled): // which would look like the caller's
-		return fmt.Errorf("%w; %w", err, why)
-	case errors.Is(err, ErrOutcomeUnknown):
-		return outcomeUnknown(fmt.Errorf("%s: %w", quoteDestination(to), why))
-	}
-	return notSent(to, why)
-}
-
-// isGone reports whether a send failed because its destination does not exist.
-// ActiveMQ Classic has no condition for that: its description is just the name of the destination.
-func (c *Client) isGone(err error, to Destination) bool {
-	var remote *amqp.Error
-	return c.isUnroutable(err) || isCondition(err, amqp.ErrCondNotFound, amqp.ErrCondResourceDeleted) ||
-		errors.As(err, &remote) && remote.Description == cmp.Or(to.Address, to.Name)
 }
 
 // A replyQueue is the temporary queue of a connection.

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -33,34 +33,33 @@ func (c *Client) SendAll(ctx context.Context, p Producer, ms []*Message) ([]Send
 	if len(ms) == 0 {
 		return results, nil
 	}
-	var started int
-	err := c.onConnection(ctx, p.Destination, func(k *connection) (err error) {
-		clear(results)
-		started, err = c.sendAll(ctx, k, p, ms, results)
-		return err
+	to, verdicts := p.Destination, make([]verdict, len(ms))
+	all := c.onConnection(ctx, to, func(k *connection) verdict {
+		clear(verdicts)
+		return k.sendAll(ctx, p, ms, results, verdicts)
 	})
-	rest := err
-	if started > 0 || slices.ContainsFunc(results, func(r SendResult) bool { return r.Err != nil }) {
-		rest = notSent(p.Destination, cmp.Or(ctx.Err(), errors.New("another message failed first")))
+	unstarted := all
+	if slices.ContainsFunc(verdicts, func(v verdict) bool { return v != verdict{} }) {
+		unstarted = fateKept.because(cmp.Or(ctx.Err(), errors.New("another message failed first")))
 	}
-	for i := range results {
-		switch r := &results[i]; {
-		case r.Err == nil && i >= started:
-			*r = SendResult{Err: rest}
-		case r.Err != nil && !errors.Is(r.Err, ErrOutcomeUnknown):
-			*r = SendResult{Err: notSent(p.Destination, r.Err)}
+	for i, v := range verdicts {
+		if v = cmp.Or(v, unstarted); v.isNotSent() {
+			results[i].Stamp = Stamp{}
 		}
-		c.sends.add(1, results[i].Err)
+		results[i].Err = c.report(to, v)
 	}
-	return results, err
+	if all.fate == fateUnknown {
+		return results, &partialError{all.cause}
+	}
+	return results, all.err(to)
 }
 
-// sendAll is one try of SendAll. It sets the results of the messages that it has started, or the error
-// of the one that fails its check.
-func (c *Client) sendAll(ctx context.Context, k *connection, p Producer, ms []*Message, results []SendResult) (started int, _ error) {
-	fail := func(i int, err error) error {
-		results[i].Err = err
-		return fmt.Errorf("message at index %d: %w", i, err)
+// sendAll is one try of SendAll, and returns a verdict that sums it up. It sets the stamps, and the
+// verdicts of the messages that it has started, or of the one that fails its check.
+func (k *connection) sendAll(ctx context.Context, p Producer, ms []*Message, results []SendResult, verdicts []verdict) verdict {
+	fail := func(i int, v verdict) verdict {
+		verdicts[i] = v
+		return v.in("message at index " + strconv.Itoa(i))
 	}
 	// Encoding twice costs less than keeping the bytes of all messages.
 	var buffer []byte
@@ -71,11 +70,8 @@ func (c *Client) sendAll(ctx context.Context, k *connection, p Producer, ms []*M
 	var largest, size int
 	for i := range ms {
 		encoded, err := encode(i)
-		if err == nil {
-			err = cmp.Or(ctx.Err(), k.checkDelay(ctx, encoded))
-		}
-		if err != nil {
-			return 0, fail(i, err)
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return fail(i, fateKept.because(err))
 		}
 		if len(encoded) > size {
 			largest, size = i, len(encoded)
@@ -84,57 +80,53 @@ func (c *Client) sendAll(ctx context.Context, k *connection, p Producer, ms []*M
 	s := k.holdSender(senderKey{to: p.Destination})
 	defer k.releaseSender(s)
 	if err := s.await(ctx); err != nil {
-		return 0, err
+		return fateKept.because(err)
 	}
 	if err := s.fits(size); err != nil {
-		return 0, fail(largest, err)
+		return fail(largest, fateKept.because(err))
 	}
-	var first error
+	all := verdict{fate: fateSent}
 	var arrived bool // or may have
-	k.transferAll(ctx, s, len(ms), encode, func(i int, err error) bool {
-		if err = c.published(p.Destination, err); err != nil {
-			first = cmp.Or(first, fail(i, err))
+	s.transferAll(ctx, len(ms), encode, func(i int, v verdict) bool {
+		if v = v.published(p.Destination); v.fate != fateSent && all.fate == fateSent {
+			all = fail(i, v)
 		}
-		started, arrived = i+1, arrived || err == nil || errors.Is(err, ErrOutcomeUnknown)
-		return err == nil
+		verdicts[i], arrived = v, arrived || !v.isNotSent()
+		return v.fate == fateSent
 	})
-	if first != nil && arrived {
-		return started, &overruled{"amqpjms: some messages may have arrived; " + first.Error(), ErrOutcomeUnknown, first}
+	if all.fate != fateSent && arrived {
+		return fateUnknown.because(all.cause)
 	}
-	return started, first
+	return all
 }
 
-// overruled is the error of several messages, whose fate differs from that of the one that caused it.
-// It matches whatever the cause matches, but of ErrNotSent and ErrOutcomeUnknown only its own.
-type overruled struct {
-	text  string
-	fate  reason
-	cause error
+// A partialError is the error of SendAll if some of its messages may have arrived. It matches
+// ErrOutcomeUnknown, and all that the first failure matches except ErrNotSent.
+type partialError struct{ first error }
+
+func (e *partialError) Error() string {
+	return "amqpjms: some messages may have arrived; " + e.first.Error()
+}
+func (e *partialError) As(target any) bool { return errors.As(e.first, target) }
+func (e *partialError) Is(target error) bool {
+	return target == ErrOutcomeUnknown || target != ErrNotSent && errors.Is(e.first, target)
 }
 
-func (e *overruled) Error() string      { return e.text }
-func (e *overruled) As(target any) bool { return errors.As(e.cause, target) }
-func (e *overruled) Is(target error) bool {
-	if target == ErrNotSent || target == ErrOutcomeUnknown {
-		return target == e.fate
-	}
-	return errors.Is(e.cause, target)
-}
-
-// transferAll is like transfer for n messages on an attached sender. It reports their results in order,
-// and starts no more once report returns false. Those without a report have not left, and come after
-// one that failed. message is called on another goroutine, and may reuse its bytes.
-func (k *connection) transferAll(ctx context.Context, s *sender, n int, message func(i int) ([]byte, error), report func(i int, err error) bool) {
+// transferAll is like transfer for n messages. It reports their verdicts in order, and starts no more once
+// report returns false. Those without a report have not left, and come after one that failed. message is
+// called on another goroutine, and may reuse its bytes.
+func (s *sender) transferAll(ctx context.Context, n int, message func(i int) ([]byte, error), report func(i int, v verdict) bool) {
 	starting, stop := context.WithCancel(ctx)
 	defer stop()
 	p := &pipeline{flights: make(chan flight, min(n, maxInFlight-2))} // and one at each end
-	go p.feed(ctx, starting, k, s, n, message)
+	go p.feed(ctx, starting, s, n, message)
 	i := 0
 	for f, ok := p.next(ctx); ok; f, ok = p.next(ctx) {
-		if f.err == nil {
-			f.err = k.awaitTransfer(ctx, s, &f.receipt)
+		v := fateKept.because(f.err)
+		if f.handed {
+			v = s.decide(ctx, &f.receipt, f.err)
 		}
-		if !report(i, f.err) {
+		if !report(i, v) {
 			stop()
 		}
 		i++
@@ -144,10 +136,10 @@ func (k *connection) transferAll(ctx context.Context, s *sender, n int, message 
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		for ; i < p.handed; i++ {
-			report(i, outcomeUnknown(err))
+			report(i, s.decide(ctx, nil, err))
 		}
 		if i < n {
-			report(i, err)
+			report(i, fateKept.because(err))
 		}
 	}
 }
@@ -162,14 +154,15 @@ type pipeline struct {
 	handed int // messages that go-amqp has got
 }
 
-// A flight is a message that has left, or the reason why it has not.
+// A flight is the result of handOver, or the reason why a message did not get that far.
 type flight struct {
+	handed  bool
 	receipt amqp.SendReceipt
 	err     error
 }
 
 // feed starts transfers until starting ends or one fails. Its flights are wanted until ctx ends.
-func (p *pipeline) feed(ctx, starting context.Context, k *connection, s *sender, n int, message func(i int) ([]byte, error)) {
+func (p *pipeline) feed(ctx, starting context.Context, s *sender, n int, message func(i int) ([]byte, error)) {
 	defer close(p.flights)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -179,10 +172,10 @@ func (p *pipeline) feed(ctx, starting context.Context, k *connection, s *sender,
 		if encoded, f.err = message(i); f.err == nil {
 			f.err = s.takeTurn(starting, len(encoded))
 		}
-		if f.err == nil {
+		if f.handed = f.err == nil; f.handed {
 			p.handed++
 			p.mu.Unlock()
-			f.receipt, f.err = k.handOver(s, encoded)
+			f.receipt, f.err = s.handOver(encoded)
 			s.gate.leave()
 			p.mu.Lock()
 		} else if starting.Err() != nil {

@@ -3,15 +3,10 @@ package amqpjms
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/transport"
 )
-
-// errLinkEnded marks a message that did not leave, because its link had ended.
-const errLinkEnded = reason("the link has ended")
 
 // A senderKey identifies a sender in the cache.
 type senderKey struct {
@@ -22,6 +17,7 @@ type senderKey struct {
 // A sender is the cached link of a connection to a destination.
 type sender struct {
 	senderKey
+	conn  *connection
 	gate  sendGate
 	close func()
 	users int
@@ -35,29 +31,6 @@ type sender struct {
 	err        error
 }
 
-// transfer sends an encoded message once, and waits for its outcome. After an error that matches
-// ErrOutcomeUnknown, go-amqp may still read the message. After any other, it will never arrive.
-func (k *connection) transfer(ctx context.Context, to Destination, encoded []byte) error {
-	s := k.holdSender(senderKey{to: to})
-	defer k.releaseSender(s)
-	return k.transferOn(ctx, s, encoded)
-}
-
-// transferOn is transfer for a sender that is held.
-func (k *connection) transferOn(ctx context.Context, s *sender, encoded []byte) error {
-	if err := s.await(ctx); err != nil {
-		return err
-	}
-	if err := s.takeTurn(ctx, len(encoded)); err != nil {
-		return err
-	}
-	receipt, err := s.gate.pass(ctx, func() (amqp.SendReceipt, error) { return k.handOver(s, encoded) })
-	if err != nil {
-		return err
-	}
-	return k.awaitTransfer(ctx, s, &receipt)
-}
-
 // await waits until a held sender is attached.
 func (s *sender) await(ctx context.Context) error {
 	select {
@@ -68,88 +41,6 @@ func (s *sender) await(ctx context.Context) error {
 	}
 }
 
-// fits returns an error if the link takes no message of this size.
-func (s *sender) fits(size int) error {
-	if s.maxMessage > 0 && uint64(size) > s.maxMessage {
-		return &amqp.Error{Condition: amqp.ErrCondMessageSizeExceeded, Description: fmt.Sprintf("message of %d bytes, the link takes at most %d", size, s.maxMessage)}
-	}
-	return nil
-}
-
-// takeTurn waits until the peer has room for a message. Unless it fails, the caller is in the gate.
-func (s *sender) takeTurn(ctx context.Context, size int) error {
-	if err := s.fits(size); err != nil {
-		return err
-	}
-	if err := s.gate.enter(ctx); err != nil {
-		return err
-	}
-	if err := s.link.AwaitRoom(ctx); err != nil {
-		s.gate.leave()
-		return fmt.Errorf("the broker takes no more messages for now (flow control): %w", err)
-	}
-	return nil
-}
-
-// handOver gives go-amqp a message whose turn it is. Any number of them may await their outcomes.
-func (k *connection) handOver(s *sender, encoded []byte) (amqp.SendReceipt, error) {
-	before := s.link.Deliveries()
-	receipt, err := s.amqp.SendWithReceipt(context.Background(), amqp.NewMessage(encoded), nil)
-	if err == nil && s.link.Deliveries() == before { // the link has ended, and go-amqp is about to learn why
-		_, err = receipt.Wait(context.Background())
-	}
-	if !endsLink(err) {
-		return receipt, err
-	}
-	k.dropSender(s)
-	if s.link.Seal(); s.link.Deliveries() == before {
-		return receipt, errLinkEnded.mark(err)
-	}
-	return receipt, outcomeUnknown(err)
-}
-
-// awaitTransfer returns nil once the peer has accepted a message of handOver.
-func (k *connection) awaitTransfer(ctx context.Context, s *sender, receipt *amqp.SendReceipt) error {
-	state, err := receipt.Wait(ctx)
-	if err != nil {
-		if endsLink(err) {
-			k.dropSender(s)
-		}
-		return outcomeUnknown(err)
-	}
-	_, modified := state.(*amqp.StateModified) // a router's answer when it has lost the receiver
-	_, rejected := state.(*amqp.StateRejected)
-	inDoubt := modified || rejected && s.fansOut
-	switch err := outcomeError(state).(type) {
-	case *amqp.Error:
-		if inDoubt {
-			return fmt.Errorf("%w: %w: %w", ErrOutcomeUnknown, doubtfulRefusal{}, err)
-		}
-		return fmt.Errorf("%w: %w", ErrNotAccepted, err)
-	case *ValueError:
-		if inDoubt {
-			err.Err = doubtfulRefusal{}
-			return outcomeUnknown(err)
-		}
-		return err
-	default:
-		return err
-	}
-}
-
-// A doubtfulRefusal matches ErrNotAccepted, but unlike that not ErrNotSent.
-type doubtfulRefusal struct{}
-
-func (doubtfulRefusal) Error() string {
-	return "not accepted by the peer, but it may have reached a queue or consumer"
-}
-func (doubtfulRefusal) Is(target error) bool { return target == ErrNotAccepted }
-
-// endsLink reports whether err is go-amqp's for the end of a link, session or connection.
-func endsLink(err error) bool {
-	return err != nil && (errors.As(err, new(*amqp.LinkError)) || errors.As(err, new(*amqp.SessionError)) || errors.As(err, new(*amqp.ConnError)))
-}
-
 // holdSender returns the sender for a destination, which stays open until releaseSender.
 func (k *connection) holdSender(key senderKey) *sender {
 	k.mu.Lock()
@@ -157,7 +48,7 @@ func (k *connection) holdSender(key senderKey) *sender {
 	s := k.senders[key]
 	if s == nil {
 		ctx, cancel := context.WithCancel(k.ctx)
-		s = &sender{senderKey: key, gate: newSendGate(), close: cancel, ready: make(chan struct{})}
+		s = &sender{senderKey: key, conn: k, gate: newSendGate(), close: cancel, ready: make(chan struct{})}
 		k.senders[key] = s
 		k.spawnLocked(&k.finishing, func() { k.serveSender(ctx, s) })
 	}

@@ -68,11 +68,11 @@ func (c *Client) Status() Status {
 // sendCounts counts messages by the result of sending.
 type sendCounts struct{ sent, notSent, unknown atomic.Int64 }
 
-func (c *sendCounts) add(n int, result error) {
-	switch {
-	case result == nil:
+func (c *sendCounts) add(n int, f fate) {
+	switch f {
+	case fateSent:
 		c.sent.Add(int64(n))
-	case errors.Is(result, ErrOutcomeUnknown):
+	case fateUnknown:
 		c.unknown.Add(int64(n))
 	default:
 		c.notSent.Add(int64(n))

@@ -54,17 +54,18 @@ func (c *Client) Transact(ctx context.Context, f func(*Tx) error) error {
 	}
 	u := &txUnit{outputs: outputs}
 	if k.lost() {
-		k, err = c.takeOver(ctx, k.peer, outputs)
+		if k, err = c.takeOver(ctx, k.peer, outputs); err != nil {
+			c.sends.add(len(outputs), fateKept)
+			return notCommitted(err)
+		}
 	}
-	if err == nil {
-		err = (&committer{client: c, conn: k}).commit(ctx, []*txUnit{u}, nil)
-	} else {
-		c.sends.add(len(outputs), err)
+	switch v := (&committer{client: c, conn: k}).commit(ctx, []*txUnit{u}, nil); {
+	case v.fate == fateUnknown:
+		return outcomeUnknown(v.cause)
+	case v.fate != fateSent || u.err != nil:
+		return notCommitted(cmp.Or(v.cause, u.err))
 	}
-	if err = cmp.Or(err, u.err); err != nil && !errors.Is(err, ErrOutcomeUnknown) {
-		return notCommitted(err)
-	}
-	return err
+	return nil
 }
 
 func notCommitted(err error) error {
@@ -159,12 +160,12 @@ func (tx *Tx) Reply(request View, m *Message) error {
 
 // Forward adds a received message as [Client.Forward] sends it.
 func (tx *Tx) Forward(to Destination, v View) error {
-	return tx.add(output{to: to}, func(k *connection, dst []byte) ([]byte, error) { return k.encodeForward(dst, to, v) })
+	return tx.add(output{to: to}, func(ctx context.Context) encoder { return forwardEncoder(ctx, to, v) })
 }
 
 func (tx *Tx) send(p Producer, m *Message, reply bool) (s Stamp, err error) {
-	err = tx.add(output{to: p.Destination, reply: reply}, func(k *connection, dst []byte) ([]byte, error) {
-		return messageEncoder(tx.ctx, p, m, time.Now(), &s)(k, dst)
+	err = tx.add(output{to: p.Destination, reply: reply}, func(ctx context.Context) encoder {
+		return messageEncoder(ctx, p, m, time.Now(), &s)
 	})
 	if err != nil {
 		return Stamp{}, err
@@ -176,7 +177,7 @@ func errTxClosed() error {
 	return ErrNotSent.because("amqpjms: a Tx can be used only until the function that got it from Transact or ConsumeTx has returned")
 }
 
-func (tx *Tx) add(o output, encode encoder) (err error) {
+func (tx *Tx) add(o output, encoderFor func(context.Context) encoder) (err error) {
 	if tx == nil {
 		return errTxClosed()
 	}
@@ -188,9 +189,7 @@ func (tx *Tx) add(o output, encode encoder) (err error) {
 	if err := checkTarget(o.to); err != nil {
 		return err
 	}
-	if o.encoded, err = encode(tx.conn, nil); err == nil {
-		err = tx.conn.checkDelay(tx.ctx, o.encoded)
-	}
+	o.encoded, err = encoderFor(tx.ctx)(tx.conn, nil)
 	destinations := withDestination(tx.destinations, o.to)
 	switch {
 	case err != nil:

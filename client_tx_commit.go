@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -54,28 +53,35 @@ type acceptor func(context.Context, transport.TxnID, []*work) error
 
 // A txRoute has the outputs of a transaction for one destination, in order.
 type txRoute struct {
-	sender  *sender
-	outputs []output
-	units   []*txUnit // of each output
-	errs    []error   // likewise
-	singly  bool      // each output waits for the outcome of the one before
-	broken  bool      // its link cannot be used again
+	sender   *sender
+	outputs  []output
+	units    []*txUnit // of each output
+	verdicts []verdict // likewise; zero for one that was not started
+	singly   bool      // each output waits for the outcome of the one before
+	broken   bool      // its link cannot be used again
 }
 
-// commit commits the units together, except for those whose err it sets. After an error of its own none
-// is committed, unless that matches ErrOutcomeUnknown.
-func (c *committer) commit(ctx context.Context, units []*txUnit, accept acceptor) (err error) {
+// commit commits the units together, except for those whose err it sets. Its verdict is that on
+// the others.
+func (c *committer) commit(ctx context.Context, units []*txUnit, accept acceptor) (v verdict) {
 	defer func() {
 		for _, u := range units {
-			if u.err != errCrowdedOut {
-				c.client.sends.add(len(u.outputs), cmp.Or(u.err, err))
+			switch u.err {
+			case nil:
+				c.client.sends.add(len(u.outputs), v.fate)
+			case errCrowdedOut:
+			default:
+				c.client.sends.add(len(u.outputs), fateRolledBack)
 			}
 		}
 	}()
 	for rest, renewed := slices.Clone(units), false; len(rest) > 0; {
 		var failed []*txRoute
-		failed, err = c.try(ctx, rest, accept, renewed && len(rest) > 1)
-		ended := errors.Is(err, errLinkEnded) || err == nil && slices.ContainsFunc(failed, func(r *txRoute) bool { return slices.ContainsFunc(r.errs, endsLink) })
+		failed, v = c.try(ctx, rest, accept, renewed && len(rest) > 1)
+		err := v.cause
+		ended := errors.Is(err, errLinkEnded) || err == nil && slices.ContainsFunc(failed, func(r *txRoute) bool {
+			return slices.ContainsFunc(r.verdicts, func(v verdict) bool { return endsLink(v.cause) })
+		})
 		switch {
 		case ended && !renewed: // if an output has ended the link, sending singly shows which
 			renewed = true
@@ -85,23 +91,24 @@ func (c *committer) commit(ctx context.Context, units []*txUnit, accept acceptor
 		case errors.Is(err, errTooWide) && c.conn.txRoom() > 0:
 			rest[0].err = err
 		case err != nil || len(failed) == 0:
-			return err
+			return v
 		}
 		for _, r := range failed {
 			c.blame(ctx, r)
 		}
 		rest = slices.DeleteFunc(rest, func(u *txUnit) bool { return u.err != nil })
 	}
-	return nil
+	return verdict{fate: fateSent}
 }
 
 // try runs one transaction. If it returns routes, they have failed, and nothing is committed.
-func (c *committer) try(ctx context.Context, units []*txUnit, accept acceptor, singly bool) (failed []*txRoute, err error) {
+func (c *committer) try(ctx context.Context, units []*txUnit, accept acceptor, singly bool) (failed []*txRoute, v verdict) {
 	k, routes := c.conn, routesOf(units)
 	l, err := k.claimLane(ctx, len(routes))
 	if err != nil {
-		return nil, err
+		return nil, fateKept.because(err)
 	}
+	v.fate = fateRolledBack
 	for _, r := range routes {
 		r.sender, r.singly = l.hold(r.outputs[0].to), singly
 	}
@@ -115,7 +122,8 @@ func (c *committer) try(ctx context.Context, units []*txUnit, accept acceptor, s
 			err = accept(ctx, l.id, inputsOf(units))
 		}
 		if err == nil {
-			err = l.commit(ctx)
+			v = l.commit(ctx)
+			err = v.cause
 		}
 		if err == nil {
 			l.release(nil)
@@ -123,7 +131,7 @@ func (c *committer) try(ctx context.Context, units []*txUnit, accept acceptor, s
 				delete(c.blocked, r.sender.to)
 				c.noteRequester(ctx, r.outputs[0], throttle.Taken)
 			}
-			return nil, nil
+			return nil, v
 		}
 	}
 	released := make(chan struct{})
@@ -138,7 +146,7 @@ func (c *committer) try(ctx context.Context, units []*txUnit, accept acceptor, s
 	if err = cmp.Or(err, ctx.Err()); err == nil && k.lost() { // which is not the fault of a unit
 		err = cmp.Or(k.amqp.Err(), error(&amqp.ConnError{}))
 	}
-	return failed, err
+	return failed, v.because(err)
 }
 
 func inputsOf(units []*txUnit) []*work {
@@ -157,7 +165,7 @@ func routesOf(units []*txUnit) (routes []*txRoute) {
 				i, routes = len(routes), append(routes, new(txRoute))
 			}
 			r := routes[i]
-			r.outputs, r.units, r.errs = append(r.outputs, o), append(r.units, u), append(r.errs, nil)
+			r.outputs, r.units, r.verdicts = append(r.outputs, o), append(r.units, u), append(r.verdicts, verdict{})
 		}
 	}
 	return routes
@@ -170,7 +178,9 @@ func (c *committer) each(ctx context.Context, routes []*txRoute, step func(conte
 		wg.Go(func() { step(ctx, r) })
 	}
 	wg.Wait()
-	return slices.DeleteFunc(slices.Clone(routes), func(r *txRoute) bool { return cmp.Or(r.errs...) == nil })
+	return slices.DeleteFunc(slices.Clone(routes), func(r *txRoute) bool {
+		return !slices.ContainsFunc(r.verdicts, func(v verdict) bool { return v.cause != nil })
+	})
 }
 
 func (c *committer) attach(ctx context.Context, r *txRoute) {
@@ -201,26 +211,27 @@ func (c *committer) send(ctx context.Context, r *txRoute) {
 	defer cancel()
 	timer := time.AfterFunc(patience, cancel)
 	defer timer.Stop()
-	report := func(i int, err error) bool {
+	report := func(i int, v verdict) bool {
+		err := v.cause
 		switch {
 		case r.broken: // only the first is to blame for the end of a link
 		case err != nil && ctx.Err() != nil:
 			r.broken = true
 			r.failFrom(i, errBlocked)
 		default:
-			r.errs[i], r.broken = rolledBack(err), endsLink(err)
+			r.verdicts[i], r.broken = v, endsLink(err)
 			timer.Reset(patience)
 		}
 		return err == nil
 	}
 	if r.singly {
 		for i, o := range r.outputs {
-			if !report(i, c.conn.transferOn(ctx, r.sender, o.encoded)) {
+			if !report(i, r.sender.transfer(ctx, o.encoded)) {
 				break
 			}
 		}
 	} else {
-		c.conn.transferAll(ctx, r.sender, len(r.outputs), func(i int) ([]byte, error) { return r.outputs[i].encoded, nil }, report)
+		r.sender.transferAll(ctx, len(r.outputs), func(i int) ([]byte, error) { return r.outputs[i].encoded, nil }, report)
 	}
 	if r.broken {
 		r.sender.link.Seal()
@@ -228,19 +239,9 @@ func (c *committer) send(ctx context.Context, r *txRoute) {
 }
 
 func (r *txRoute) failFrom(first int, err error) {
-	for i := first; i < len(r.errs); i++ {
-		r.errs[i] = err
+	for i := first; i < len(r.verdicts); i++ {
+		r.verdicts[i] = fateRolledBack.because(err)
 	}
-}
-
-// rolledBack returns the error of a transfer whose transaction is not committed, so that its own
-// outcome does not matter.
-func rolledBack(err error) error {
-	if !errors.Is(err, ErrOutcomeUnknown) {
-		return err
-	}
-	text := strings.TrimPrefix(err.Error(), ErrOutcomeUnknown.Error()+": ")
-	return &overruled{strings.Replace(text, doubtfulRefusal{}.Error(), "not accepted by the peer", 1), ErrNotSent, err}
 }
 
 // blame fails the units whose outputs have failed on a route, but drops replies that nobody waits for.
@@ -250,7 +251,8 @@ func (c *committer) blame(ctx context.Context, r *txRoute) {
 	client, to := c.client, r.sender.to
 	var taken *txUnit // the first of which the destination took an output
 	crowded := false
-	for i, err := range r.errs {
+	for i, v := range r.verdicts {
+		err := v.cause
 		if err == nil {
 			taken = cmp.Or(taken, r.units[i])
 		}
@@ -266,17 +268,16 @@ func (c *committer) blame(ctx context.Context, r *txRoute) {
 		case crowded:
 			u.err = errCrowdedOut
 		case err == nil:
-		case reply && client.isGone(err, to):
-			client.logDroppedReply(ctx, notSent(to, err))
-			client.sends.add(1, err)
+		case reply && v.isGone(to):
+			client.logDroppedReply(ctx, client.report(to, v))
 			u.outputs = slices.DeleteFunc(u.outputs, func(o output) bool { return o.reply && o.to == to })
 			if u.input != nil { // for the next transaction, if it is crowded out of this one
 				u.input.outputs = u.outputs
 			}
 		case c.noteRequester(ctx, r.outputs[i], throttle.NotTaken):
-			u.err = Permanent(stuckError(to, notSent(to, err)))
+			u.err = v.stuck(to).err(to)
 		default:
-			u.err = notSent(to, err)
+			u.err = v.err(to)
 		}
 	}
 }
@@ -336,22 +337,22 @@ func (k *connection) holdLiveSender(key senderKey) *sender {
 
 // control sends a message to the coordinator. After a failure the next transaction gets a new link, and
 // the end of this one rolls back whatever is still open [amqp 4.2].
-func (l *lane) control(ctx context.Context, name string, message []byte) error {
+func (l *lane) control(ctx context.Context, name string, message []byte) verdict {
 	defer l.conn.expectAnswer(name)()
-	err := l.conn.transferOn(ctx, l.coordinator, message)
-	if err != nil {
+	v := l.coordinator.transfer(ctx, message)
+	if v.fate != fateSent {
 		l.conn.dropSender(l.coordinator)
 	}
-	return err
+	return v
 }
 
 func (l *lane) declare(ctx context.Context) error {
 	if err := awaitLink(ctx, l.coordinator); err != nil {
 		return fmt.Errorf("declare: %w", err)
 	}
-	if err := l.control(ctx, "declare", transport.Declare()); err != nil {
+	if err := l.control(ctx, "declare", transport.Declare()).cause; err != nil {
 		refused := isCondition(err, amqp.ErrCondNotImplemented, amqp.ErrCondNotAllowed, amqp.ErrCondUnauthorizedAccess)
-		if err = rolledBack(err); refused && !errors.As(err, new(*amqp.ConnError)) {
+		if refused && !errors.As(err, new(*amqp.ConnError)) {
 			err = ErrUnsupported.mark(err)
 		}
 		return fmt.Errorf("declare: %w", err)
@@ -372,24 +373,23 @@ func (l *lane) awaitCredit(ctx context.Context) error {
 	return l.coordinator.link.AwaitRoom(ctx)
 }
 
-func (l *lane) commit(ctx context.Context) error {
+func (l *lane) commit(ctx context.Context) verdict {
 	if err := ctx.Err(); err != nil {
-		return err
+		return fateRolledBack.because(err)
 	}
-	err := l.control(ctx, "commit", transport.Discharge(l.id, false))
+	v := l.control(ctx, "commit", transport.Discharge(l.id, false))
 	l.id = nil
-	switch {
+	switch err := v.cause; {
 	case err == nil:
-		return nil
+		return v
 	case errors.Is(err, errLinkEnded): // not wrapped, since accepted inputs rule out another try
-		return fmt.Errorf("commit: %v", err)
-	case errors.Is(err, ErrNotAccepted) && !errors.Is(err, ErrOutcomeUnknown),
-		isCondition(err, "amqp:transaction:rollback", "amqp:transaction:timeout"): // perhaps in a detach [amqp 4.2]
-		return fmt.Errorf("%w: %w", errCommitRefused, rolledBack(err))
+		return fateRolledBack.because(fmt.Errorf("commit: %v", err))
+	case v.fate == fateRefused, isCondition(err, "amqp:transaction:rollback", "amqp:transaction:timeout"): // perhaps in a detach [amqp 4.2]
+		return fateRolledBack.because(fmt.Errorf("%w: %w", errCommitRefused, err))
 	case ctx.Err() == nil && !l.conn.lost() && !errors.As(err, new(*amqp.ConnError)): // in doubt, but a message that comes back was refused
-		err = errCommitRefused.mark(err)
+		v.cause = errCommitRefused.mark(err)
 	}
-	return fmt.Errorf("commit: %w", err)
+	return v.in("commit")
 }
 
 // release rolls back a transaction that is still open, and frees the lane without its broken routes.

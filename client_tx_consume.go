@@ -46,7 +46,11 @@ func (q *commitQueue) commitAll(r *workRun) {
 		q.waiting = slices.Delete(q.waiting, 0, len(units))
 		if q.err == nil {
 			r.unlock()
-			err := q.commit(r.working, units, r.acceptInputs)
+			v := q.commit(r.working, units, r.acceptInputs)
+			err := v.cause
+			if v.fate == fateUnknown {
+				err = outcomeUnknown(err)
+			}
 			q.history.note(units, err)
 			r.mu.Lock()
 			q.err = err

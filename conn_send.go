@@ -2,7 +2,6 @@ package amqpjms
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -45,8 +44,8 @@ func Send(ctx context.Context, s *amqp.Sender, m *amqp.Message) error {
 		return receipt, err
 	})
 	switch {
-	case errors.Is(err, ErrOutcomeUnknown):
-		return withoutCredit(s, err)
+	case err != nil && err == ctx.Err():
+		return withoutCredit(s, outcomeUnknown(err))
 	case err != nil || preSettled:
 		return err
 	}
@@ -81,7 +80,8 @@ func (g sendGate) enter(ctx context.Context) error {
 // leave ends the turn.
 func (g sendGate) leave() { <-g }
 
-// pass calls transfer and then ends the turn. If ctx ends first, the transfer goes on alone.
+// pass calls transfer and then ends the turn. If ctx ends first, it returns ctx.Err(), and the
+// transfer goes on alone.
 func (g sendGate) pass(ctx context.Context, transfer func() (amqp.SendReceipt, error)) (amqp.SendReceipt, error) {
 	if ctx.Done() == nil {
 		defer g.leave()
@@ -104,7 +104,7 @@ func (g sendGate) pass(ctx context.Context, transfer func() (amqp.SendReceipt, e
 	case <-done:
 		return receipt, err
 	case <-ctx.Done():
-		return amqp.SendReceipt{}, outcomeUnknown(ctx.Err())
+		return amqp.SendReceipt{}, ctx.Err()
 	}
 }
 

@@ -1,0 +1,112 @@
+package amqpjms
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// An encoder checks a message for a connection, and appends it to dst.
+type encoder func(k *connection, dst []byte) ([]byte, error)
+
+// messageEncoder returns an encoder for m that sets its Stamp in s.
+func messageEncoder(ctx context.Context, p Producer, m *Message, now time.Time, s *Stamp) encoder {
+	return func(k *connection, dst []byte) (_ []byte, err error) {
+		dst, *s, err = k.encode(ctx, dst, p, m, now)
+		return dst, err
+	}
+}
+
+// forwardEncoder returns an encoder for a received message that is forwarded.
+func forwardEncoder(ctx context.Context, to Destination, v View) encoder {
+	return func(k *connection, dst []byte) ([]byte, error) {
+		b, err := v.appendForward(dst, k.peer, to, time.Now())
+		if err != nil {
+			return dst, err
+		}
+		encoded := b[len(dst):]
+		if k.detected.dropsDelayed(to) && (isDelayed(encoded) || k.hasOwnSchedule(encoded)) {
+			k.warnOfDelay(to, DelayAbsolute)
+		}
+		return b, k.checkDelay(ctx, encoded)
+	}
+}
+
+// encode appends m to dst as p sends it to the connection's peer. It refuses a delay or schedule that the
+// broker would ignore, and may wait for the test of the scheduler to know that.
+func (k *connection) encode(ctx context.Context, dst []byte, p Producer, m *Message, now time.Time) ([]byte, Stamp, error) {
+	switch {
+	case m == nil:
+		return dst, Stamp{}, errNilMessage()
+	case m.More != 0:
+		return dst, Stamp{}, invalid("rest of the body (Message.More)", strconv.Itoa(m.More), "a Client sends whole messages")
+	}
+	if belowMillisecond(p.TimeToLive) || belowMillisecond(p.DeliveryDelay) {
+		k.warnOfUnit(&p)
+	}
+	p.Peer = k.peer
+	s, err := p.Stamp(now, NewID())
+	if err != nil {
+		return dst, Stamp{}, err
+	}
+	s.MessageID = cmp.Or(m.MessageID, s.MessageID)
+	own := *m
+	own.Properties = withJMSTypes(m.Properties)
+	written := s
+	if s.DeliveryDelay <= 0 {
+		written.Peer.Delay = DelayUnset // DelayProperty would remove the application's AMQ_SCHEDULED_DELAY
+	}
+	b, err := Editor{Peer: k.peer}.Append(dst, written, &own)
+	if err != nil {
+		return dst, Stamp{}, withConvertedTypes(err)
+	}
+	if namesSchedule(m.Properties) || namesSchedule(m.Annotations) {
+		if err := k.checkSchedules(ctx, b[len(dst):], s.DeliveryDelay > 0); err != nil {
+			return dst, Stamp{}, err
+		}
+	}
+	switch {
+	case s.DeliveryDelay > 0:
+		k.warnOfDelay(p.Destination, k.peer.Delay)
+	case len(m.Annotations) > 0 && k.detected.dropsDelayed(p.Destination) && k.hasOwnSchedule(b[len(dst):]):
+		k.warnOfDelay(p.Destination, DelayAbsolute)
+	}
+	if err := k.checkDelay(ctx, b[len(dst):]); err != nil {
+		return dst, Stamp{}, err
+	}
+	return b, s, nil
+}
+
+func belowMillisecond(d time.Duration) bool { return 0 < d && d < time.Millisecond }
+
+// warnOfUnit logs, once, a producer whose durations were probably meant as milliseconds.
+func (k *connection) warnOfUnit(p *Producer) {
+	k.warnedOfUnit.Do(func() {
+		k.log.Warn("amqpjms: a time to live or delay below 1 ms is sent as 1 ms: a time.Duration counts nanoseconds, in JSON too",
+			"destination", quoteDestination(p.Destination), "ttl", p.TimeToLive, "delay", p.DeliveryDelay)
+	})
+}
+
+// withJMSTypes returns the properties as asJMS converts them, in a copy if it converts any.
+func withJMSTypes(properties []Entry) []Entry {
+	copied := false
+	for i, p := range properties {
+		if v, converted := asJMS(p.Value); converted {
+			if !copied {
+				properties, copied = slices.Clone(properties), true
+			}
+			properties[i].Value = v
+		}
+	}
+	return properties
+}
+
+// withConvertedTypes makes an error for the type of a property list the types that a Client takes.
+func withConvertedTypes(err error) error {
+	if e, ok := err.(*ValueError); ok && e.Err == errPropertyType {
+		return invalid(e.What, e.Value, "want "+convertedTypes)
+	}
+	return err
+}

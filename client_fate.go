@@ -1,0 +1,95 @@
+package amqpjms
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/Azure/go-amqp"
+)
+
+// A fate is what the Client knows of a message that it was asked to send. Only evidence makes a message
+// sent or not sent. Time and silence are no evidence, so whatever has left without an answer is unknown.
+// sender.decide gives a transfer its fate, and nothing changes that afterwards.
+type fate uint8
+
+const (
+	// These are ErrNotSent.
+	fateKept       fate = iota // nothing has left the process
+	fateRefused                // the peer refused it, and cannot have passed it on
+	fateUnroutable             // RabbitMQ released it, as no queue took it; for a topic see published
+	fateRolledBack             // it was inside a transaction that is not committed
+
+	fateUnknown // ErrOutcomeUnknown: it has left, and none of the others is known to be true
+	fateSent    // no error: the peer accepted it
+)
+
+func (f fate) isNotSent() bool { return f < fateUnknown }
+
+// because returns a verdict with this fate.
+func (f fate) because(cause error) verdict { return verdict{f, cause} }
+
+// A verdict is a fate with its cause, which is nil for fateSent.
+type verdict struct {
+	fate
+	cause error
+}
+
+// published returns the verdict on a message for which, as in JMS, a topic needs no subscribers.
+func (v verdict) published(to Destination) verdict {
+	if v.fate == fateUnroutable && to.Kind.IsTopic() {
+		return verdict{fate: fateSent}
+	}
+	return v
+}
+
+// in adds the step that failed to the cause.
+func (v verdict) in(step string) verdict { return v.because(fmt.Errorf("%s: %w", step, v.cause)) }
+
+// err returns the verdict as the caller of a send gets it.
+func (v verdict) err(to Destination) error {
+	switch {
+	case v.fate == fateSent:
+		return nil
+	case v.fate == fateUnknown:
+		return outcomeUnknown(v.cause)
+	case v.fate == fateKept && errors.Is(v.cause, ErrNotSent): // it says so itself
+		return v.cause
+	}
+	return notSent(to, v.cause)
+}
+
+func notSent(to Destination, err error) error {
+	return fmt.Errorf("%w to %s: %w", ErrNotSent, quoteDestination(to), err)
+}
+
+// report counts a message for [Client.Status], and returns its error.
+func (c *Client) report(to Destination, v verdict) error {
+	c.sends.add(1, v.fate)
+	return v.err(to)
+}
+
+// A doubtfulRefusal matches ErrNotAccepted, but unlike that not ErrNotSent.
+type doubtfulRefusal struct{}
+
+func (doubtfulRefusal) Error() string {
+	return "not accepted by the peer, but it may have reached a queue or consumer"
+}
+func (doubtfulRefusal) Is(target error) bool { return target == ErrNotAccepted }
+
+// notAccepted returns the cause for an outcome other than accepted.
+func notAccepted(state amqp.DeliveryState, f fate) error {
+	var why error = ErrNotAccepted
+	if f == fateUnknown {
+		why = doubtfulRefusal{}
+	}
+	err := outcomeError(state)
+	switch err := err.(type) {
+	case *amqp.Error:
+		return fmt.Errorf("%w: %w", why, err)
+	case *ValueError:
+		if f == fateUnknown {
+			err.Err = why
+		}
+	}
+	return err
+}

@@ -1,0 +1,100 @@
+package amqpjms
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/throttle"
+)
+
+// Reply sends m to the reply-to of a request, with its delivery mode and priority, and with the
+// correlation id and group of [View.Answer] unless m has its own. If the requester has left, Reply logs
+// that and returns nil. A missing ([ErrNoReplyTo]) or malformed reply-to is a [Permanent] error. So is a
+// temporary destination that has taken nothing for 30 s, and further replies to it fail without that
+// wait until it takes one again. Other errors are those of [Client.Send].
+func (c *Client) Reply(ctx context.Context, request View, m *Message) error {
+	p, reply, err := c.answer(request, m)
+	if err != nil {
+		return c.report(p.Destination, fateKept.because(err))
+	}
+	v := c.sendReply(ctx, p, &reply)
+	if err = c.report(p.Destination, v); !v.isGone(p.Destination) {
+		return err
+	}
+	c.logDroppedReply(ctx, err)
+	return nil
+}
+
+// answer returns m as the reply to a request, and its producer.
+func (c *Client) answer(request View, m *Message) (Producer, Message, error) {
+	a, err := request.Answer(c.options.Correlation)
+	if err != nil {
+		return Producer{}, Message{}, Permanent(ErrNotSent.mark(err))
+	}
+	if m == nil {
+		return Producer{}, Message{}, notSent(a.Destination, errNilMessage())
+	}
+	reply := *m
+	reply.CorrelationID, reply.GroupID = cmp.Or(m.CorrelationID, a.CorrelationID), cmp.Or(m.GroupID, a.GroupID)
+	return Producer{Destination: a.Destination, Mode: request.DeliveryMode(), Priority: Some(uint8(request.Priority()))}, reply, nil
+}
+
+func (c *Client) logDroppedReply(ctx context.Context, err error) {
+	c.log.WarnContext(ctx, "amqpjms: reply dropped, the requester has left", "error", err)
+}
+
+// sendReply sends a reply, and keeps a requester that takes none from holding up all others. The time
+// without a connection does not count against a requester.
+func (c *Client) sendReply(ctx context.Context, p Producer, m *Message) (v verdict) {
+	to := p.Destination
+	try := func(ctx context.Context) throttle.Result {
+		switch v = c.send(ctx, to, messageEncoder(ctx, p, m, time.Now(), new(Stamp))); {
+		case v.fate == fateSent:
+			return throttle.Taken
+		case errors.As(v.cause, new(*ValueError)), errors.Is(v.cause, ErrUnsupported), v.isGone(to):
+			return throttle.Untried
+		}
+		return throttle.NotTaken
+	}
+	for to.Kind.IsTemporary() {
+		k, err := c.connection(ctx)
+		if err != nil {
+			break // try fails likewise
+		}
+		trial := 250*time.Millisecond + 4*k.roundTrip // enough to attach and send
+		switch stuck := k.requesters.Do(ctx, to, trial, try); {
+		case !stuck, errors.Is(ctx.Err(), context.Canceled), c.life.Err() != nil:
+			return v
+		case !k.lost():
+			return v.stuck(to)
+		case v.fate == fateUnknown:
+			return v
+		}
+	}
+	try(ctx)
+	return v
+}
+
+// stuck makes the verdict on a reply to a stuck destination permanent, and explains it.
+func (v verdict) stuck(to Destination) verdict {
+	why := fmt.Errorf("the requester has taken no reply for %v", throttle.Patience)
+	switch {
+	case !errors.Is(v.cause, context.Canceled): // which would look like the caller's
+		why = fmt.Errorf("%w; %w", v.cause, why)
+	case v.fate == fateUnknown:
+		why = fmt.Errorf("%s: %w", quoteDestination(to), why)
+	}
+	return v.because(Permanent(why))
+}
+
+// isGone reports whether a send failed because its destination does not exist.
+// ActiveMQ Classic has no condition for that: its description is just the name of the destination.
+func (v verdict) isGone(to Destination) bool {
+	var remote *amqp.Error
+	return v.fate == fateUnroutable || isCondition(v.cause, amqp.ErrCondNotFound, amqp.ErrCondResourceDeleted) ||
+		errors.As(v.cause, &remote) && remote.Description == cmp.Or(to.Address, to.Name)
+}
