@@ -41,6 +41,13 @@ func (c *client) serviceWith(t *testing.T, o amqpjms.ClientOptions) service {
 	return dialService(t, c.broker.urlAt("amqp", c.hostPort), o)
 }
 
+// serviceBehind returns a service that connects through a proxy, which has these taps on each connection.
+func (c *client) serviceBehind(t *testing.T, taps func() proxyTaps) (service, *faultProxy) {
+	t.Helper()
+	proxy := startFaultProxy(t, c.hostPort, taps)
+	return dialService(t, c.broker.urlAt("amqp", proxy.hostPort), amqpjms.ClientOptions{}), proxy
+}
+
 // dialService returns a service that closes with the test.
 func dialService(t *testing.T, url string, o amqpjms.ClientOptions) service {
 	t.Helper()

@@ -13,9 +13,7 @@ import (
 
 // A delay counts from the send, not from the commit, and nothing arrives before the commit (AMQ-8320).
 func TestTransactCountsDelayFromSend(t *testing.T) {
-	classic := installedActiveMQ()
-	classic.name = "AMQ-installed-scheduler"
-	classic.configure = func(t testing.TB) *server { return embeddedActiveMQ(t, "defaults", "scheduler", "data="+t.TempDir()) }
+	classic := schedulingActiveMQ()
 	on(t, func(t *testing.T, s *site) {
 		const slow = 4 * time.Second
 		delays := []time.Duration{slow / 4, slow + 2*time.Second} // one ends before the commit, and one after it

@@ -25,6 +25,14 @@ func installedActiveMQ() broker {
 	return b
 }
 
+// schedulingActiveMQ is installedActiveMQ with its scheduler switched on.
+func schedulingActiveMQ() broker {
+	b := installedActiveMQ()
+	b.name = "AMQ-installed-scheduler"
+	b.configure = func(t testing.TB) *server { return embeddedActiveMQ(t, "defaults", "scheduler", "data="+t.TempDir()) }
+	return b
+}
+
 // installedBrokerJ creates only queues with a prefix, which stand for those of an administrator.
 func installedBrokerJ() broker {
 	b := brokerJ()

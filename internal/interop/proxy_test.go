@@ -27,6 +27,7 @@ type proxied struct {
 	client, broker net.Conn
 	latency        time.Duration
 	silent         atomic.Bool
+	halfOpen       atomic.Bool // the broker's side outlasts the client's
 }
 
 // proxyTaps see the bytes of a connection before they are passed on. Either may be nil.
@@ -63,7 +64,9 @@ func startSlowProxy(t testing.TB, target string, latency time.Duration, tap func
 			p.mu.Lock()
 			p.open[c] = struct{}{}
 			p.mu.Unlock()
+			brokerEnded := make(chan struct{})
 			relaying.Go(func() {
+				defer close(brokerEnded)
 				c.relay(client, broker, taps.toClient)
 				if !c.silent.Load() {
 					c.close()
@@ -71,6 +74,9 @@ func startSlowProxy(t testing.TB, target string, latency time.Duration, tap func
 			})
 			relaying.Go(func() {
 				c.relay(broker, client, taps.toBroker)
+				if c.halfOpen.Load() {
+					<-brokerEnded
+				}
 				c.close()
 				p.mu.Lock()
 				defer p.mu.Unlock()
@@ -125,6 +131,17 @@ func (p *faultProxy) cut() { p.each((*proxied).close) }
 
 // silence drops all further bytes of the open connections. They stay open until the client gives up.
 func (p *faultProxy) silence() { p.each(func(c *proxied) { c.silent.Store(true) }) }
+
+// resetClients closes the open connections for their clients. The broker notices only after a while, and
+// what it sends until then is lost.
+func (p *faultProxy) resetClients(noticedAfter time.Duration) {
+	p.each(func(c *proxied) {
+		c.halfOpen.Store(true)
+		c.silent.Store(true)
+		c.client.Close()
+		time.AfterFunc(noticedAfter, c.close)
+	})
+}
 
 // idle reports whether no connection is open.
 func (p *faultProxy) idle() bool {

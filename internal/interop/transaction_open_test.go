@@ -1,0 +1,102 @@
+//go:build interop
+
+package interop
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/transport"
+	"github.com/stretchr/testify/require"
+)
+
+// smallQueueBytes fills a queue whose name starts with "block.".
+const smallQueueBytes = 100_000
+
+// An openTransaction has a connection of its own, and is never discharged.
+type openTransaction struct {
+	conn                *amqp.Conn
+	sessions            []*amqp.Session
+	coordinator, sender *amqp.Sender
+}
+
+// declare starts a transaction that sends to a queue.
+func (c *client) declare(t *testing.T, to node) *openTransaction {
+	const maxFrame = 1 << 16
+	ctx, tx := patiently(t), new(openTransaction)
+	socket, err := net.Dial("tcp", c.hostPort)
+	require.NoError(t, err)
+	wrapped := transport.Wrap(socket, maxFrame, maxFrame)
+	t.Cleanup(wrapped.Abort)
+	tx.conn, err = amqp.NewConn(ctx, wrapped, &amqp.ConnOptions{SASLType: c.broker.sasl(), MaxFrameSize: maxFrame + transport.Overhead})
+	require.NoError(t, err)
+	attach := func(address string, o amqp.SenderOptions) *amqp.Sender {
+		session, err := tx.conn.NewSession(ctx, nil)
+		require.NoError(t, err)
+		tx.sessions = append(tx.sessions, session)
+		sender, err := session.NewSender(ctx, address, &o)
+		require.NoError(t, err)
+		return sender
+	}
+	name, done := wrapped.Coordinate()
+	defer done()
+	tx.coordinator = attach("", amqp.SenderOptions{Name: name})
+	tx.sender = attach(c.broker.address(t, to.destination), amqp.SenderOptions{TargetCapabilities: c.broker.kindCapabilities(amqpjms.Queue)})
+	require.NoError(t, tx.coordinator.Send(ctx, amqp.NewMessage(transport.Declare()), nil))
+	wrapped.Link(tx.sender.LinkName()).Enlist(wrapped.Link(name).Declared())
+	return tx
+}
+
+// send transfers a text of some size, and does not wait for its outcome.
+func (tx *openTransaction) send(t *testing.T, size int) *amqp.SendReceipt {
+	encoded, err := text(strings.Repeat("x", size)).MarshalBinary()
+	require.NoError(t, err)
+	receipt, err := tx.sender.SendWithReceipt(patiently(t), amqp.NewMessage(encoded), nil)
+	require.NoError(t, err)
+	return &receipt
+}
+
+// By the specification, the end of a coordinator's link rolls back its transactions [amqp 4.2]. These
+// brokers wait for the end of the connection, and until then the messages take room in their queue.
+func TestBrokersKeepOpenTransactionUntilConnectionEnds(t *testing.T) {
+	t.Parallel()
+	on(t, func(t *testing.T, s *site) {
+		ctx, other, small := patiently(t), s.service(t), s.queue(t, "block."+s.name)
+		tx := s.declare(t, small)
+		state, err := tx.send(t, smallQueueBytes).Wait(ctx)
+		require.NoError(t, err)
+		require.IsType(t, &amqp.StateAccepted{}, state)
+		require.NoError(t, errors.Join(tx.coordinator.Close(ctx), tx.sessions[0].Close(ctx), tx.sessions[1].Close(ctx)))
+
+		_, err = other.Send(limitedTo(t, 2*time.Second), small.producer(), amqpjms.NewText("blocked"))
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.NoError(t, tx.conn.Close())
+		other.sendTexts(t, small, "taken")
+	}, installedActiveMQ(), installedArtemis())
+}
+
+// ActiveMQ Classic keeps back its answer to a transfer that finds its queue full. Once there is room it
+// rejects one of a transaction, although that is still open, and takes the next.
+func TestClassicRejectsTransactedSendThatWaitedForRoom(t *testing.T) {
+	t.Parallel()
+	s := installedActiveMQ().site(t)
+	other, small := s.service(t), s.queue(t, "block."+s.name)
+	other.sendTexts(t, small, strings.Repeat("x", smallQueueBytes))
+	tx := s.declare(t, small)
+	waiting := tx.send(t, 1)
+	require.NoError(t, tx.coordinator.Send(patiently(t), amqp.NewMessage(transport.Declare()), nil), "a round trip behind the transfer")
+
+	other.mailbox(t, small.consumer())
+	state, err := waiting.Wait(patiently(t))
+	require.NoError(t, err)
+	require.Equal(t, &amqp.StateRejected{Error: &amqp.Error{Condition: "failed", Description: "Send transaction completed while waiting for space"}}, state)
+	state, err = tx.send(t, 1).Wait(patiently(t))
+	require.NoError(t, err)
+	require.IsType(t, &amqp.StateAccepted{}, state)
+}
