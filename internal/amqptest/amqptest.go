@@ -1,6 +1,7 @@
 // Package amqptest has a small in-memory AMQP 1.0 broker for tests. It records the frames that its
 // clients send, and supports queues, topics, subscriptions, temporary destinations and transactions
-// like a JMS broker. It ignores selectors and sends no heartbeats.
+// like a JMS broker. It ignores selectors and sends no heartbeats. Its frames are those of
+// the package protocol.
 package amqptest
 
 import (
@@ -8,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/amqpjms/amqpjms/internal/wire"
+	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
 )
 
 // A Broker serves connections. Set its fields before Dial.
@@ -82,19 +83,8 @@ type Frame struct {
 	Body                []byte // performative and, for a transfer, payload
 }
 
-// An Attach holds the fields of an attach that the broker uses.
-type Attach struct {
-	Name         string
-	Handle       uint32
-	Receiver     bool // the client is the receiver
-	Address      string
-	Dynamic      bool
-	Durable      bool // terminus durable and never expiring
-	Capabilities []string
-	source       []byte
-	browses      bool
-	coordinator  bool
-}
+// An Attach holds what a client asks of a link.
+type Attach = protocol.Attach
 
 // An Answer changes the normal answer to an attach.
 type Answer struct {
@@ -108,6 +98,11 @@ type Answer struct {
 	RefuseSilently bool // refuse with a null terminus and a detach without an error
 	PreSettles     bool // settle each delivery to a receiver as it is sent
 	MaxMessage     int  // announce this max-message-size
+
+	// These are what a router does.
+	Mixed              bool   // state the sender settle mode mixed, whatever was asked for
+	Transaction        string // give each delivery to a receiver the state of this transaction
+	IgnoresTransaction bool   // store a sender's message at once, and answer without its transaction
 }
 
 // Accepted, Released, Rejected and Modified return delivery states for [Broker.Outcome]. Rejected
@@ -122,7 +117,7 @@ func NoAnswer() []byte { return []byte("no answer") }
 
 // RejectedWith returns a rejected state with an error condition.
 func RejectedWith(condition string) []byte {
-	return composite(0x25, composite(0x1d, wire.AppendSymbol(nil, condition)))
+	return protocol.State{Outcome: protocol.Rejected, Condition: condition}.Encode()
 }
 
 // Frames returns the frames received so far.

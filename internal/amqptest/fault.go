@@ -1,6 +1,6 @@
 package amqptest
 
-import "github.com/amqpjms/amqpjms/internal/wire"
+import "github.com/amqpjms/amqpjms/internal/amqptest/protocol"
 
 // Cut drops every connection without a close.
 func (b *Broker) Cut() {
@@ -12,8 +12,8 @@ func (b *Broker) Cut() {
 }
 
 // offerCut asks Broker.CutsAfter about a frame. What was written before a cut still arrives.
-func (c *connection) offerCut(channel uint16, body []byte, fromClient bool) {
-	if cuts := c.broker.CutsAfter; cuts != nil && cuts(Frame{c.number, int(channel), names[descriptorOf(body)], body}, fromClient) {
+func (c *connection) offerCut(f protocol.Frame, fromClient bool) {
+	if cuts := c.broker.CutsAfter; cuts != nil && f.Name() != "" && cuts(c.describe(f), fromClient) {
 		c.out <- nil
 		c.out = nil
 	}
@@ -25,17 +25,14 @@ func (b *Broker) Detach(address string) { b.DetachWith(address, nil) }
 
 // DetachWith is like Detach with an error from [Failure].
 func (b *Broker) DetachWith(address string, failure []byte) {
-	b.eachLink(address, func(l *link) {
-		l.detached, l.credit = true, 0
-		l.conn.write(l.channel, composite(0x16, wire.AppendUint(nil, l.Handle), nil, failure))
-	})
+	b.eachLink(address, func(l *link) { l.Detach(false, failure) })
 }
 
 // Abort starts and aborts a delivery to each receiver of an address that has credit.
 func (b *Broker) Abort(address string, start []byte) {
 	b.eachLink(address, func(l *link) {
-		if l.Receiver && l.credit > 0 {
-			l.send(start, true)
+		if l.Receiver && l.Credit() > 0 {
+			l.Deliver(protocol.Delivery{Message: start, Aborted: true})
 		}
 	})
 }
@@ -44,24 +41,23 @@ func (b *Broker) Abort(address string, start []byte) {
 func (b *Broker) Unblock(address string) {
 	b.eachLink(address, func(l *link) {
 		if !l.Receiver {
-			l.credit = window
-			l.conn.flow(l, false)
+			l.answer.Blocked = false
+			l.Grant(window)
 		}
 	})
 }
 
 // TakeCredit takes back the credit of the senders of an address, as if all their messages so far were
 // still on their way.
-func (b *Broker) TakeCredit(address string) { b.restrict(address, 1<<30, 0) }
+func (b *Broker) TakeCredit(address string) { b.restrict(address, protocol.OpenWindow, 0) }
 
 // TakeWindow is like TakeCredit for the windows of their sessions.
 func (b *Broker) TakeWindow(address string) { b.restrict(address, 0, window) }
 
-func (b *Broker) restrict(address string, frames, credit uint32) {
-	u := func(n uint32) []byte { return wire.AppendUint(nil, n) }
+func (b *Broker) restrict(address string, frames uint32, credit int) {
 	b.eachLink(address, func(l *link) {
 		if !l.Receiver {
-			l.conn.write(l.channel, composite(0x13, u(0), u(frames), u(l.conn.delivery), u(1<<30), u(l.Handle), u(0), u(credit)))
+			l.Restrict(frames, credit)
 		}
 	})
 }
@@ -70,8 +66,7 @@ func (b *Broker) restrict(address string, frames, credit uint32) {
 func (b *Broker) UseUpCredit(address string) {
 	b.eachLink(address, func(l *link) {
 		if l.Receiver {
-			l.count, l.credit = l.count+l.credit, 0
-			l.conn.flow(l, false)
+			l.UseUpCredit(false)
 		}
 	})
 }
@@ -81,7 +76,7 @@ func (b *Broker) eachLink(address string, do func(*link)) {
 	defer b.mu.Unlock()
 	for _, c := range b.live {
 		for _, l := range c.links {
-			if l.Address == address && !l.detached {
+			if l.Address == address && !l.Detached() {
 				do(l)
 			}
 		}

@@ -3,6 +3,7 @@ package amqptest
 import (
 	"slices"
 
+	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
@@ -20,23 +21,18 @@ func (b *Broker) Logins() []Login {
 	return slices.Clone(b.logins)
 }
 
-// A Greeting changes the normal answer to an open.
-type Greeting struct {
-	Offers     string            // a capability, or ""
-	Properties map[string][]byte // more properties of the open, with encoded values
-	Close      []byte            // an encoded error for a close that follows the open; see Failure
-}
+// A Greeting changes the normal answer to an open. The Broker sets its Sessions and MaxFrame.
+type Greeting = protocol.Greeting
+
+// Fields encodes a map from symbols to encoded values, or null if there are none.
+func Fields(entries map[string][]byte) []byte { return protocol.Fields(entries) }
 
 // Failure returns an encoded error. The values of info are encoded.
 func Failure(condition string, info map[string][]byte) []byte {
-	return composite(0x1d, wire.AppendSymbol(nil, condition), nil, Fields(info))
+	return protocol.Failure(condition, info)
 }
 
 // Redirect returns the Greeting of a broker that sends its client elsewhere, as Artemis does.
 func Redirect(host string, port int) Greeting {
-	return refusal("amqp:connection:redirect", map[string][]byte{"network-host": wire.AppendString(nil, host), "port": wire.AppendInt(nil, int32(port))})
-}
-
-func refusal(condition string, info map[string][]byte) Greeting {
-	return Greeting{Properties: map[string][]byte{"amqp:connection-establishment-failed": wire.AppendBoolean(nil, true)}, Close: Failure(condition, info)}
+	return protocol.Refusal("amqp:connection:redirect", map[string][]byte{"network-host": wire.AppendString(nil, host), "port": wire.AppendInt(nil, int32(port))})
 }

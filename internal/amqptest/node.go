@@ -29,10 +29,6 @@ type Disposition struct {
 	Failed, UndeliverableHere bool // of modified
 }
 
-func dispositionOf(state uint64, details [][]byte) Disposition {
-	return Disposition{state == 0x24, state == 0x25, isTrue(at(details, 0)), isTrue(at(details, 1))}
-}
-
 // serveNode sends what the Node has for the receivers, now and when its next timer ends.
 func (b *Broker) serveNode() {
 	if b.Node == nil {
@@ -56,14 +52,11 @@ func (b *Broker) serveNode() {
 }
 
 func (l *link) serveNode() {
-	for l.node != nil && l.credit > 0 {
+	for l.node != nil && l.Credit() > 0 {
 		body, settle := l.node.Next()
 		if body == nil {
 			return
 		}
-		if l.answer.PreSettles = settle == nil; settle != nil {
-			l.unsettled[l.conn.delivery] = message{settle: settle}
-		}
-		l.send(body, false)
+		l.send(message{body: body, settle: settle}, settle == nil)
 	}
 }

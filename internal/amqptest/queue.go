@@ -81,7 +81,7 @@ func (b *Broker) topic(address string) {
 func (c *connection) source(a Attach) *queue {
 	b := c.broker
 	if !slices.ContainsFunc(a.Capabilities, isTopic) {
-		if a.browses {
+		if a.Browses {
 			return &queue{address: a.Address, messages: slices.Clone(b.queue(a.Address).messages)}
 		}
 		return b.queue(a.Address)
@@ -122,7 +122,7 @@ func (c *connection) key(a Attach) string {
 // deliver sends messages in turn to links with credit.
 func (q *queue) deliver() {
 	for len(q.messages) > 0 {
-		i := slices.IndexFunc(q.links, func(l *link) bool { return l.credit > 0 })
+		i := slices.IndexFunc(q.links, func(l *link) bool { return l.Credit() > 0 })
 		if i < 0 {
 			return
 		}
@@ -130,9 +130,6 @@ func (q *queue) deliver() {
 		q.links = append(slices.Delete(q.links, i, i+1), l)
 		m := q.messages[0]
 		q.messages = q.messages[1:]
-		if !l.answer.PreSettles {
-			l.unsettled[l.conn.delivery] = m
-		}
-		l.send(m.body, false)
+		l.send(m, l.answer.PreSettles)
 	}
 }

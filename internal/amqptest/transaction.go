@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/amqpjms/amqpjms/internal/wire"
+	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
 )
 
 // Coordinator is the address by which a Broker's hooks and methods know links to its coordinator.
@@ -39,15 +39,12 @@ type acceptance struct {
 }
 
 // control handles a declare or a discharge, and returns its outcome.
-func (l *link) control(message []byte) []byte {
-	c, b := l.conn, l.conn.broker
-	r := wire.NewReader(message)
-	r.Descriptor() // amqp-value
-	if descriptorOf(r.Remaining()) == 0x31 {
-		return composite(0x33, l.declare())
+func (l *link) control(control protocol.Control) []byte {
+	if control.Declare {
+		return protocol.State{Outcome: protocol.Declared, Transaction: l.declare()}.Encode()
 	}
-	fields, _ := fieldsOf(r.Remaining())
-	id, fail, state := at(fields, 0), isTrue(at(fields, 1)), Accepted()
+	c, b := l.conn, l.conn.broker
+	id, fail, state := control.Transaction, control.Fail, Accepted()
 	t := c.transaction(id)
 	if t == nil {
 		return RejectedWith("amqp:transaction:unknown-id")
@@ -55,23 +52,23 @@ func (l *link) control(message []byte) []byte {
 	if !fail && b.Commit != nil {
 		state = b.Commit(t.messages)
 	}
-	c.discharge(string(id), !fail && (slices.Equal(state, NoAnswer()) || slices.Equal(state, Accepted())))
+	c.discharge(id, !fail && (slices.Equal(state, NoAnswer()) || slices.Equal(state, Accepted())))
 	return state
 }
 
-// declare starts a transaction, and returns its encoded id, which is as long as one of Artemis.
-func (l *link) declare() []byte {
+// declare starts a transaction, and returns its id, which is as long as one of Artemis.
+func (l *link) declare() string {
 	n := &l.conn.broker.transactions
-	id := fmt.Appendf([]byte{0xa0, 36}, "%036d", n.Open+n.Committed+n.RolledBack)
+	id := fmt.Sprintf("%036d", n.Open+n.Committed+n.RolledBack)
 	n.Open++
 	n.MostOpen = max(n.MostOpen, n.Open)
-	l.conn.transactions[string(id)] = &transaction{coordinator: l}
+	l.conn.transactions[id] = &transaction{coordinator: l}
 	return id
 }
 
 // transaction returns an open transaction, or nil.
-func (c *connection) transaction(id []byte) *transaction {
-	t := c.transactions[string(id)]
+func (c *connection) transaction(id string) *transaction {
+	t := c.transactions[id]
 	if t == nil {
 		c.broker.transactions.UnknownIDs++
 	}
@@ -79,21 +76,20 @@ func (c *connection) transaction(id []byte) *transaction {
 }
 
 // post adds a message to its transaction if the outcome is accepted, and returns its new state.
-func (l *link) post(message, outcome []byte) []byte {
-	fields, _ := fieldsOf(l.state)
-	t := l.conn.transaction(at(fields, 0))
+func (l *link) post(transfer protocol.Transfer, outcome []byte) []byte {
+	t := l.conn.transaction(transfer.Transaction)
 	if t == nil {
 		return RejectedWith("amqp:transaction:unknown-id")
 	}
 	if slices.Equal(outcome, Accepted()) {
-		t.addresses, t.messages = append(t.addresses, l.Address), append(t.messages, message)
+		t.addresses, t.messages = append(t.addresses, l.Address), append(t.messages, transfer.Message)
 	}
-	return composite(0x34, at(fields, 0), outcome)
+	return protocol.InTransaction(transfer.Transaction, outcome)
 }
 
-// retire adds an acceptance to the transaction in the fields of a transactional-state.
-func (l *link) retire(delivery uint32, state [][]byte) {
-	if t := l.conn.transaction(at(state, 0)); t != nil && descriptorOf(at(state, 1)) == 0x24 {
+// retire adds an acceptance to the transaction of its state.
+func (l *link) retire(delivery uint32, s protocol.State) {
+	if t := l.conn.transaction(s.Transaction); t != nil && s.Outcome == protocol.Accepted {
 		t.accepted = append(t.accepted, acceptance{l, delivery})
 	}
 }

@@ -1,4 +1,4 @@
-package amqptest
+package protocol
 
 import (
 	"encoding/binary"
@@ -94,3 +94,29 @@ func symbols(b []byte) (list []string) {
 }
 
 func isTrue(b []byte) bool { return len(b) > 0 && b[0] == 0x41 }
+
+func isSet(b []byte) bool { return len(b) > 0 && b[0] != 0x40 }
+
+const emptyList = 0x45
+
+func uintOf(n uint32) []byte { return wire.AppendUint(nil, n) }
+
+func binaryOf(b []byte) string {
+	r := wire.NewReader(b)
+	return string(r.Binary())
+}
+
+// textsOf returns the entries of a map whose values are text, or described text such as a selector.
+func textsOf(b []byte) map[string]string {
+	r := wire.NewReader(b)
+	_, pairs := r.Map()
+	texts := make(map[string]string, pairs)
+	for range pairs {
+		key, value := text(r.Value()), wire.NewReader(r.Value())
+		if rest := value.Remaining(); len(rest) > 0 && rest[0] == 0 {
+			value.Descriptor()
+		}
+		texts[key] = text(value.Remaining())
+	}
+	return texts
+}
