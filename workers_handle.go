@@ -182,7 +182,8 @@ func (r *workRun) conclude(j *job) *job {
 	return r.proceed()
 }
 
-// settle tells the broker the outcomes of messages, in order. It releases those that have none.
+// settle tells the broker the outcomes of messages, in order. It releases those that have none. In a
+// Client, no later frame can overtake them, such as a commit or a detach.
 func (r *workRun) settle(ctx context.Context, works []*work) (err error) {
 	for _, w := range works {
 		switch {
@@ -197,5 +198,8 @@ func (r *workRun) settle(ctx context.Context, works []*work) (err error) {
 			return err
 		}
 	}
-	return nil
+	for i := 0; i < len(works) && err == nil && r.transport != nil; i++ {
+		err = r.transport.AwaitOutcome(ctx, works[i].index)
+	}
+	return err
 }

@@ -62,6 +62,14 @@ func TestAwaitOutcomeThatNeverComes(t *testing.T) {
 	})
 }
 
+func TestAcceptLeavesModeSecondToGoAMQP(t *testing.T) {
+	withDuet(t, true, func(d *duet) {
+		d.receiver()
+		d.deliver(0, 1)
+		require.False(d.t, d.wrapped.Link("n").Accept(0, 2))
+	})
+}
+
 func TestAccept(t *testing.T) {
 	for name, row := range map[string]struct {
 		ids     []uint32
