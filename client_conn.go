@@ -247,6 +247,9 @@ func (k *connection) receive(ctx context.Context, from Consumer, l Link, options
 			limited, cancel := context.WithTimeout(wanted, connectLimit)
 			defer cancel()
 			err := k.attach(limited, func(ctx context.Context) error { return o.attach(ctx, l, options) })
+			if err == nil && options.OnDeliveryStateChanged != nil {
+				k.transport.Link(o.Receiver.LinkName()).MarkTracked()
+			}
 			if attached <- err; err == nil {
 				<-wanted.Done()
 				defer k.expectAnswer("detach")()
