@@ -84,6 +84,9 @@ func (d *dialer) identify(properties map[string]any) Peer {
 	return d.options.Peer
 }
 
+// A connFactory is amqp.NewConn, except in tests that play a go-amqp with another timing.
+type connFactory func(context.Context, net.Conn, *amqp.ConnOptions) (*amqp.Conn, error)
+
 // open makes one connection, with hostName in its open frame.
 func (d *dialer) open(ctx context.Context, e endpoint.Endpoint, hostName string) (_ *connection, answer greeting, err error) {
 	o := d.options.Conn
@@ -97,7 +100,7 @@ func (d *dialer) open(ctx context.Context, e endpoint.Endpoint, hostName string)
 	t := transport.Wrap(socket, int(o.MaxFrameSize), d.options.MaxMessageSize)
 	o.MaxFrameSize += transport.Overhead
 	o.HostName = hostName
-	conn, err := amqp.NewConn(goamqp.HideDeadline(ctx), t, &o)
+	conn, err := d.newConn(goamqp.HideDeadline(ctx), t, &o)
 	if err == nil {
 		answer = greeting{asked: true, peer: d.identify(conn.Properties())}
 		var roundTrip time.Duration

@@ -57,7 +57,7 @@ func (s *sender) takeTurn(ctx context.Context, size int) error {
 func (s *sender) handOver(encoded []byte) (amqp.SendReceipt, error) {
 	before := s.link.Deliveries()
 	receipt, err := s.amqp.SendWithReceipt(context.Background(), amqp.NewMessage(encoded), nil)
-	if err == nil && s.link.Deliveries() == before { // the link has ended, and go-amqp is about to learn why
+	if err == nil && !s.link.AwaitDelivery(before) { // the link has ended, and go-amqp is about to learn why
 		_, err = receipt.Wait(context.Background())
 	}
 	if err != nil {
