@@ -1,0 +1,97 @@
+package amqpjms
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	markdownBlock   = regexp.MustCompile("(?ms)^ *```(\\w*)\n(.*?)^ *```$")
+	markdownCode    = regexp.MustCompile("`[^`\n]*`")
+	markdownLink    = regexp.MustCompile(`\]\(([^)]*)\)`)
+	markdownHeading = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	notInAnchor     = regexp.MustCompile(`[^\pL\pN_ -]`)
+)
+
+// filesMatching returns the text of files by their paths. Each pattern must match a file.
+func filesMatching(t *testing.T, patterns ...string) map[string]string {
+	files := map[string]string{}
+	for _, pattern := range patterns {
+		paths, err := filepath.Glob(pattern)
+		require.NoError(t, err)
+		require.NotEmpty(t, paths, pattern)
+		for _, path := range paths {
+			b, err := os.ReadFile(path)
+			require.NoError(t, err)
+			files[path] = strings.ReplaceAll(string(b), "\r\n", "\n")
+		}
+	}
+	return files
+}
+
+// unindented returns the lines of code without indentation, each between two newlines.
+func unindented(code string) string {
+	var b strings.Builder
+	for line := range strings.Lines(code) {
+		b.WriteString("\n" + strings.TrimSpace(line))
+	}
+	return b.String() + "\n"
+}
+
+// Each Go block of the manual consists of consecutive lines of an example, the replier or the
+// reference queue.
+func TestManualShowsCompiledCode(t *testing.T) {
+	var compiled string
+	for _, source := range filesMatching(t, "example_*_test.go", "internal/cmd/replier/main.go", "internal/refqueue/*.go") {
+		compiled += unindented(source)
+	}
+	blocks := 0
+	for path, page := range filesMatching(t, "README.md", "docs/*.md") {
+		for _, block := range markdownBlock.FindAllStringSubmatch(page, -1) {
+			if language, code := block[1], block[2]; language == "go" {
+				blocks++
+				assert.True(t, strings.Contains(compiled, unindented(code)), "%s: no example has these lines:\n%s", path, code)
+			}
+		}
+	}
+	require.NotZero(t, blocks)
+}
+
+// anchorsOf returns the anchors that GitHub gives to the headings of a page.
+func anchorsOf(page string) (anchors []string) {
+	for _, heading := range markdownHeading.FindAllStringSubmatch(markdownBlock.ReplaceAllString(page, ""), -1) {
+		words := notInAnchor.ReplaceAllString(strings.ToLower(heading[1]), "")
+		anchors = append(anchors, strings.ReplaceAll(words, " ", "-"))
+	}
+	return anchors
+}
+
+func TestManualLinksResolve(t *testing.T) {
+	pages := filesMatching(t, "*.md", "*/*.md", "*/*/*.md")
+	for path, page := range pages {
+		if filepath.Dir(path) == "docs" {
+			assert.True(t, strings.Contains(pages["README.md"], "]("+filepath.ToSlash(path)+")"), "README.md has no link to %s", path)
+		}
+		prose := markdownCode.ReplaceAllString(markdownBlock.ReplaceAllString(page, ""), "")
+		for _, link := range markdownLink.FindAllStringSubmatch(prose, -1) {
+			file, anchor, hasAnchor := strings.Cut(link[1], "#")
+			if strings.Contains(file, "://") {
+				continue
+			}
+			target := path
+			if file != "" {
+				target = filepath.Join(filepath.Dir(path), file)
+			}
+			_, err := os.Stat(target)
+			if assert.NoError(t, err, "%s: link to %s", path, link[1]) && hasAnchor {
+				assert.Contains(t, anchorsOf(pages[target]), anchor, "%s: link to %s", path, link[1])
+			}
+		}
+	}
+}
