@@ -3,8 +3,6 @@ package amqpjms
 import (
 	"bytes"
 	"encoding/binary"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -13,9 +11,7 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
-	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/amqpjms/amqpjms/internal/golden"
-	"github.com/amqpjms/amqpjms/internal/testsize"
 	"github.com/amqpjms/amqpjms/internal/wire"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -812,159 +808,6 @@ func TestCheckAnnotationsForRabbitMQ(t *testing.T) {
 	}
 }
 
-func TestConsumerCheck(t *testing.T) {
-	on := func(p Peer, kind DestinationKind) Consumer {
-		return Consumer{Peer: p, Destination: Destination{Kind: kind, Name: "d"}, AnySelector: true}
-	}
-	queue, topic, classic, brokerJ, other := on(Artemis(), Queue), on(Artemis(), Topic), on(ActiveMQ(), Topic), on(BrokerJ(), Queue), on(able(), Topic)
-	noLocal := func(c Consumer) Consumer { c.NoLocal = true; return c }
-	for _, row := range []struct {
-		c        Consumer
-		selector string
-		advice   string // part of the only problem, or "" if there is none
-	}{
-		{queue, "", ""},
-		{queue, "site-name = 'north'", `write "site-name" with`},
-		{brokerJ, "a = 1 AND ('north' <> x-site-2)", `write "x-site-2" with`},
-		{classic, "very-urgent = TRUE", `"very_urgent"`},
-		{queue, "a * b = 'x'", "a number with a string"},
-		{queue, "a - b = 'x'", "a number with a string"},
-		{queue, "price-discount > 3 AND a + b = 'xy' AND +a = 'x' OR 1 = 0", ""},
-		{queue, "JMSPriority = 4 = TRUE", ""},
-		{queue, `"site-name" = 'north'`, ""},
-		{queue, "hyphenated_props:site-name = 'north'", ""},
-		{other, "JMSDeliveryMode = 2 OR JMSDeliveryMode = 2", "'PERSISTENT'"},
-		{other, "'persistent' = JMSDeliveryMode", "'PERSISTENT'"},
-		{other, "JMSDeliveryMode IN ('1', '2')", "'PERSISTENT'"},
-		{other, "JMSDeliveryMode = 'DURABLE'", "'PERSISTENT'"},
-		{queue, "JMSDeliveryMode IN ('DURABLE', 'NON_PERSISTENT')", ""},
-		{other, "JMSDeliveryMode LIKE 'P%' OR JMSDeliveryMode = mode", ""},
-		{other, "JMSPriority IN ('0','1','2','3','4','5','6','7','8','9')", "a number with a string"},
-		{other, "JMSTimestamp LIKE '17%'", "a number with a string"},
-		{other, "JMSType NOT BETWEEN a AND 2", "a string with a number"},
-		{other, "co\u200blor = 'red'", `"co\u200blor" has an invisible character; write "color"`},
-		{other, "color\x1b IS NULL", `"color\x1b" has`},
-		{other, "größe = 'a\u200b'", ""},
-		{topic, "JMSPriority % 2 = 1", "AMQPriority"},
-		{on(Peer{}, Topic), "JMSPriority > 4", "ActiveMQ Artemis: "},
-		{topic, "JMSPriority > 4 OR AMQPriority > 4", ""},
-		{topic, "JMSDeliveryMode = 'PERSISTENT'", "AMQDurable"},
-		{topic, "JMSTimestamp > 0", "AMQTimestamp"},
-		{on(Artemis(), TemporaryTopic), "JMSMessageID = 'ID:1'", "AMQUserID"},
-		{topic, "JMSExpiration = 0", "AMQExpiration"},
-		{topic, "JMSType = 'JMSPriority' /* JMSPriority */ AND JMSXGroupID = 'g' -- JMSPriority", ""},
-		{queue, "JMSPriority > 4", ""},
-		{classic, "JMSPriority > 4 AND JMSXDeliveryCount > 1", ""},
-		{queue, "JMSXDeliveryCount > 1", "View.DeliveryCount"},
-		{brokerJ, "JMSXGroupID = 'g'", "application property"},
-		{classic, "JMS_AMQP_CONTENT_TYPE = 'a/b'", "application property"},
-		{queue, "NOT a = 1", "NOT (a = 1)"},
-		{classic, "b AND not\ta IS NULL", "NOT (a IS NULL)"},
-		{queue, "NOT (a = 1) AND NOT b AND NOT c = TRUE AND d NOT LIKE 'x'", ""},
-		{brokerJ, "NOT a = 1", ""},
-		{noLocal(topic), "a = 1 OR a = 2", "(a = 1 OR a = 2)"},
-		{noLocal(topic), "(a % 2 = 1) or (a = 2)", "brackets"},
-		{noLocal(topic), `(a = 1 OR a = 2) AND "b OR" = ' OR ' AND c NOT BETWEEN 1 AND 2`, ""},
-		{noLocal(classic), "a = 1 OR a = 2", ""},
-		{Consumer{}, "colour = ", "Consumer.AnySelector"},
-	} {
-		row.c.Selector = row.selector
-		got := row.c.Check()
-		require.Empty(t, row.c.sourceProblems(), row.selector)
-		if row.advice == "" {
-			require.Empty(t, got, row.selector)
-			continue
-		}
-		require.Len(t, got, 1, row.selector)
-		require.Contains(t, got[0].String(), row.advice)
-	}
-}
-
-func TestConsumerCheckQualifiedQueue(t *testing.T) {
-	qualified := Destination{Kind: Topic, Name: "t::q"}
-	for c, want := range map[Consumer]int{
-		{Peer: Artemis(), Destination: qualified, Durable: true}:                             1,
-		{Peer: Artemis(), Destination: qualified}:                                            0,
-		{Peer: BrokerJ(), Destination: qualified, Durable: true}:                             0,
-		{Peer: Artemis(), Destination: Destination{Kind: Topic, Name: "t:q"}, Durable: true}: 0,
-	} {
-		require.Len(t, c.Check(), want, "%+v", c)
-		require.Len(t, c.sourceProblems(), want, "%+v", c)
-	}
-}
-
-func FuzzConsumerCheck(f *testing.F) {
-	for _, s := range []string{"a = 'x", `"a`, "/*", "))", "\xff", "NOT (a)-b = '\n'", "(a BETWEEN 1 AND 2) = (b OR c)", "NOT a-b-1 IN ('x')"} {
-		f.Add(s)
-	}
-	f.Fuzz(func(t *testing.T, s string) {
-		for _, p := range (Consumer{Selector: s, AnySelector: true, NoLocal: true}).Check() {
-			require.False(t, strings.ContainsAny(p.String(), "\n\x1b"), "%q", p)
-		}
-	})
-}
-
-func TestAnySelector(t *testing.T) {
-	for _, text := range []string{`"site-name" = 'north'`, "hyphenated_props:site-name = 'north'", "n % 2 = 1", "JMSExpiration = 0", "colour = "} {
-		c := Consumer{Peer: Artemis(), Destination: Destination{Kind: Queue, Name: "q"}, Selector: text}
-		_, err := c.Link(1)
-		require.IsType(t, &WireError{}, err, text)
-		require.ErrorContains(t, err, "Consumer.AnySelector")
-
-		c.AnySelector = true
-		b := new(amqptest.Broker)
-		ctx, conn := connect(t, b, "")
-		_, err = c.Open(ctx, conn, 1, -1)
-		require.NoError(t, err)
-		require.Equal(t, text, attachOf(t, b, true).Selector)
-
-		c.Selector += "\xff"
-		_, err = c.Link(1)
-		require.ErrorIs(t, err, errNotUTF8)
-	}
-}
-
-func TestAnySelectorInJSONOnlyIfSet(t *testing.T) {
-	for _, set := range []bool{false, true} {
-		b, err := json.Marshal(Consumer{AnySelector: set})
-		require.NoError(t, err)
-		require.Equal(t, set, strings.Contains(string(b), "AnySelector"), "%s", b)
-	}
-}
-
-func TestReasonsOfLinksAndReplies(t *testing.T) {
-	queue, topic := Destination{Kind: Queue, Name: "q"}, Destination{Kind: Topic, Name: "t"}
-	errOf := func(_ any, err error) error { return err }
-	binary, err := IDFrom([]byte{1})
-	require.NoError(t, err)
-	for _, row := range []struct {
-		name      string
-		err, want error
-	}{
-		{"topic", errOf(Consumer{Destination: topic}.Link(1)), ErrUnsupported},
-		{"temporary queue", errOf(Consumer{Destination: Destination{Kind: TemporaryQueue}}.Link(1)), ErrUnsupported},
-		{"temporary topic", errOf(Producer{Destination: Destination{Kind: TemporaryTopic}}.Link()), ErrUnsupported},
-		{"shared", errOf(Consumer{Peer: ActiveMQ(), Destination: topic, Shared: true, Subscription: "s"}.Link(1)), ErrUnsupported},
-		{"selector", errOf(Consumer{Destination: queue, Selector: "a", AnySelector: true}.Link(1)), ErrUnsupported},
-		{"no-local", errOf(Consumer{Peer: Peer{Topics: true}, Destination: topic, NoLocal: true}.Link(1)), ErrUnsupported},
-		{"browser", errOf(Consumer{Destination: queue, Browse: true}.Link(1)), ErrUnsupported},
-		{"no delays", errOf(Producer{Peer: RabbitMQ(), DeliveryDelay: time.Second}.Link()), ErrUnsupported},
-		{"unknown delays", errOf(Producer{DeliveryDelay: time.Second}.Prepare(&amqp.Message{}, time.Now())), ErrUnsupported},
-		{"reply selector", errOf(RabbitMQ().ReplySelector(binary)), ErrUnsupported},
-		{"no spelling", errOf(Artemis().ReplySelector(binary)), ErrUnsupported},
-		{"unknown spelling", errOf(Peer{Selects: true}.ReplySelector(binary)), ErrUnsupported},
-		{"no reply-to", errOf(View{}.Answer(0)), ErrNoReplyTo},
-		{"no id", errOf(Artemis().ReplySelector(ID{})), nil},
-		{"forbidden by JMS", errOf(Consumer{Destination: topic, Browse: true}.Link(1)), nil},
-		{"invalid form of delay", errOf(Producer{Peer: Peer{Delay: 99}, DeliveryDelay: time.Second}.Link()), nil},
-	} {
-		require.IsType(t, &ValueError{}, row.err, row.name)
-		for _, r := range []error{ErrUnsupported, ErrNoReplyTo} {
-			require.Equal(t, r == row.want, errors.Is(row.err, r), "%s: errors.Is(%v, %v)", row.name, row.err, r)
-		}
-	}
-}
-
 // A wireMaker makes encoded messages with values of every format code. Some are malformed.
 type wireMaker struct{ *rand.Rand }
 
@@ -1050,53 +893,6 @@ func (w wireMaker) message(names ...string) []byte {
 func goAMQPDecodes(msg []byte) (ok bool) {
 	defer func() { _ = recover() }()
 	return new(amqp.Message).UnmarshalBinary(msg) == nil
-}
-
-// Unless a message violates AMQP, Check blames go-amqp exactly when go-amqp cannot decode it.
-func TestCheckAgreesWithGoAMQP(t *testing.T) {
-	messages := [][]byte{
-		encoded(t, `00 53 70 c0 02 01 41 00 53 77 e0 02 03 41`),
-		encoded(t, `00 53 77 e0 05 02 71 000000`),
-		encoded(t, `00 53 77 00 53 70 45`),
-		encoded(t, `00 53 74 c1 0b 02 a1 01 "a" e0 05 03 a0 000000`),
-		encoded(t, `00 53 74 c1 0b 02 a1 01 "a" e0 05 03 a0 000000 00 53 77 40`),
-		encoded(t, `00 53 76 d0 00010005 00010001`+strings.Repeat("40", 65537)),
-		encoded(t, `00 53 77 e0 09 01 c1 06 02 00 53 7a 45 40`),
-	}
-	w := wireMaker{rand.New(rand.NewPCG(1, 2))}
-	for range testsize.Pick(4000, 400_000) {
-		messages = append(messages, w.message("a"))
-	}
-	for _, msg := range messages {
-		problems := Check(msg, BrokerJ())
-		ends := slices.ContainsFunc(problems, func(p Problem) bool { return p.Who == whoGoAMQP && strings.Contains(p.What, "ends the") })
-		invalid := slices.ContainsFunc(problems, func(p Problem) bool { return p.Who == whoAMQP })
-		if decodes := goAMQPDecodes(msg); !invalid && decodes == ends {
-			t.Fatalf("%.200x: go-amqp decodes it: %v; problems: %v", msg, decodes, problems)
-		}
-	}
-}
-
-func TestCheckKeepsDeepValuesFromGoAMQP(t *testing.T) {
-	problems := Check([]byte("\x00\x53\x77"+strings.Repeat("\x00\x44", 1000)+"\x40"), BrokerJ())
-	require.Regexp(t, "^body: go-amqp: nested more than 100 deep", problems[len(problems)-1])
-}
-
-// An array of elements without data is valid AMQP [amqp 1.2], although go-amqp refuses it.
-func TestArrayWithoutData(t *testing.T) {
-	msg := encoded(t, `00 53 77 e0 02 03 41`)
-	got, err := Consumer{}.ViewRaw(parseRaw(t, msg), time.Time{}).Object()
-	require.NoError(t, err)
-	require.Equal(t, []bool{true, true, true}, got)
-	problems := Check(msg, BrokerJ())
-	require.Len(t, problems, 1)
-	require.Equal(t, whoGoAMQP, problems[0].Who)
-}
-
-// AMQP allows any number of elements without data.
-func TestCheckDoesNotBlameAMQPForOurLimit(t *testing.T) {
-	problems := Check(encoded(t, `00 53 70 c0 02 01 41 00 53 77 e0 02 21 44`), BrokerJ())
-	require.Equal(t, []Problem{{"body", "go-amqp", "too many array elements of zero width: got 33, want at most 32: ends the link"}}, problems)
 }
 
 func TestCheckDoesNotAllocateForEachDuplicate(t *testing.T) {

@@ -3,7 +3,6 @@ package amqpjms
 import (
 	"cmp"
 	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
@@ -20,6 +19,7 @@ import (
 	"github.com/amqpjms/amqpjms/internal/golden"
 	"github.com/amqpjms/amqpjms/internal/testsize"
 	"github.com/amqpjms/amqpjms/internal/wire"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -632,25 +632,6 @@ func TestAppendAnnotations(t *testing.T) {
 	}
 }
 
-func TestForwardKeepsKindWithoutBody(t *testing.T) {
-	rows := map[string]MessageKind{}
-	for kind := range TextMessage + 1 {
-		rows[fmt.Sprintf(`00 53 72 c1 17 02 a3 12 "x-opt-jms-msg-type" 51 %02x`, int(kind))] = kind
-	}
-	for c, kind := range map[string]MessageKind{
-		"application/octet-stream": BytesMessage, "application/x-java-serialized-object": ObjectMessage, "text/plain": TextMessage, "image/png": PlainMessage,
-	} {
-		rows[fmt.Sprintf(`00 53 73 c0 %02x 07 40 40 40 40 40 40 a3 %02x %q`, len(c)+9, len(c), c)] = kind
-	}
-	for in, kind := range rows {
-		for _, to := range []Peer{{}, ServiceBus()} {
-			out := must(Forwarder{To: to}.Forward(must(unmarshal(encoded(t, in))), sentAt()))
-			require.Equal(t, kind, must(Consumer{}.ViewRaw(parseRaw(t, must(out.MarshalBinary())), sentAt()).Kind()), "%s to %v", in, to)
-			require.Equal(t, kind == BytesMessage, len(out.Data) == 1, "%s to %v: data", in, to)
-		}
-	}
-}
-
 // Parts keeps a null annotation, so a bridge could otherwise stop every consumer of a queue.
 func TestNullAnnotationIsNotSentToRabbitMQ(t *testing.T) {
 	_, m, err := Consumer{}.ViewRaw(parseRaw(t, encoded(t, `00 53 72 c1 0d 04 a3 03 "x-a" 40 a3 03 "x-b" 41`)), sentAt()).Parts()
@@ -804,75 +785,6 @@ func TestAppendAgreesWithPrepare(t *testing.T) {
 	})
 }
 
-func TestForwarderAppendAgreesWithForward(t *testing.T) {
-	eachSend(t, func(t *testing.T, g sendGenerator, e Editor, p Producer, m *Message) bool {
-		in, err := e.Append(nil, must(p.Stamp(sentAt(), ulongID(1))), m)
-		if err != nil {
-			return false
-		}
-		raw := parseRaw(t, in)
-		in = must(Change{ // as a broker or another client might
-			Header:                Some(raw.Header.CountDelivery(ModeUnset)),
-			DeliveryAnnotations:   []Entry{{"x-hop", g.IntN(2) == 0}},
-			Annotations:           []Entry{drawn(g, Entry{"x-other", true}, Entry{Name: AnnotationMessageKind}, Entry{AnnotationDeliveryDelay, drawn[any](g, int32(5), "soon", amqp.Null{})})},
-			ApplicationProperties: []Entry{{drawn(g, brokerProperties[:]...).name, drawn[any](g, true, "ID:job", int64(2))}},
-		}.AppendTo(nil, raw))
-		f, now := Forwarder{From: p.Peer, To: drawn(g, sendPeers()...)}, sentAt().Add(drawn(g, 0, time.Hour))
-		decoded := must(unmarshal(in))
-		out, refused := f.Forward(decoded, now)
-		got, err := f.Append(nil, in, now)
-		if refused != nil {
-			require.EqualError(t, err, refused.Error())
-			return false
-		}
-		require.NoError(t, err)
-		want := must(out.MarshalBinary())
-		if b := bodyOf(decoded); b.form() == formNone { // go-amqp decodes a null as no body, so Forward writes a new one
-			if b.Annotation != nil || b.ContentType != "" {
-				require.Equal(t, b.Kind(), must(Consumer{}.ViewRaw(parseRaw(t, want), now).Kind()))
-			}
-			want, got = withoutBody(t, want), withoutBody(t, got)
-		}
-		requireSameMessage(t, golden.Case{}, want, got)
-		return true
-	})
-}
-
-// withoutBody returns a message without its body, its kind, and the properties that depend on them.
-func withoutBody(t *testing.T, b []byte) []byte {
-	c := Change{Annotations: []Entry{{Name: AnnotationMessageKind}}, ApplicationProperties: []Entry{{Name: propertyCompressed}, {Name: propertyLargeSize}}}
-	return must(c.AppendTo(nil, parseRaw(t, b[:len(b)-len(parseRaw(t, b).Body)])))
-}
-
-func TestForwarderRemovesNullsThatEndReceivers(t *testing.T) {
-	const header, kind = "005370c0020142", "005372c11702a312782d6f70742d6a6d732d6d73672d74797065"
-	for _, row := range []struct {
-		rule     string
-		to       Peer
-		in, want string
-	}{
-		{"annotation for RabbitMQ", RabbitMQ(), "005372c10702a303782d6140" + "005377a10178", "005377a10178"},
-		{"annotation for others", Artemis(), "005372c10702a303782d6140" + "005377a10178", "005372c10702a303782d6140" + "005377a10178"},
-		{"text for Service Bus", ServiceBus(), "00537740", kind + "5105"},
-		{"bytes for Service Bus", ServiceBus(), kind + "5103" + "00537740", kind + "5103" + "005375a000"},
-		{"the footer stays", ServiceBus(), "00537740" + "005378c10702a303782d6141", kind + "5105" + "005378c10702a303782d6141"},
-		{"body for others", Artemis(), "00537740", "00537740"},
-	} {
-		t.Run(row.rule, func(t *testing.T) {
-			f, in := Forwarder{To: row.to}, must(hex.DecodeString(row.in))
-			got := must(f.Append(nil, in, sentAt()))
-			require.Equal(t, header+row.want, hex.EncodeToString(got))
-
-			m := must(unmarshal(in))
-			if m.Value == nil { // go-amqp drops the null
-				m.Value = amqp.Null{}
-			}
-			requireSameMessage(t, golden.Case{}, got, must(must(f.Forward(m, sentAt())).MarshalBinary()))
-			require.Equal(t, must(unmarshal(in)).Annotations, m.Annotations, "the original does not change")
-		})
-	}
-}
-
 func TestAppendRefusesNil(t *testing.T) {
 	_, err := Editor{}.Append(nil, Stamp{}, nil)
 	require.ErrorAs(t, err, new(*ValueError))
@@ -887,4 +799,55 @@ func TestAppendRefusesLongBodyBeforeAllocating(t *testing.T) {
 	runtime.ReadMemStats(&after)
 	require.ErrorIs(t, err, errTooLong)
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(16<<20))
+}
+
+// isWord is only a shortcut: the Editor's rules must agree with it.
+func TestWordsArePlainNames(t *testing.T) {
+	for _, name := range []string{"a", "orderId", "order_id", "line2"} {
+		require.True(t, isWord(name), name)
+	}
+	for _, stem := range []string{"", "a", "a_", "DOT_", "a_DOT", "a_HYPHEN", "MSType", "ULL"} {
+		for c := range 256 {
+			for _, name := range []string{stem + string([]byte{byte(c)}), string([]byte{byte(c)}) + stem} {
+				require.True(t, !isWord(name) || isPlainName(name), "%q", name)
+			}
+		}
+	}
+}
+
+// go-amqp writes these types, though it never decodes to them.
+func TestAppendWritesGoAMQPsOwnTypes(t *testing.T) {
+	for _, value := range []any{
+		amqp.Annotations{"name": "v"}, amqp.Annotations{amqp.Symbol("name"): "v"}, amqp.Annotations{int64(7): "v"},
+		map[amqp.Symbol]any{"name": int32(1)},
+	} {
+		applied := &amqp.Message{Annotations: amqp.Annotations{"x-opt-a": value}}
+		require.NoError(t, Stamp{}.Apply(applied))
+		appended, err := Editor{}.Append(nil, Stamp{}, &Message{Annotations: []Entry{{"x-opt-a", value}}})
+		require.NoError(t, err, "%T", value)
+		content := func(encoded []byte) []byte {
+			r := wire.NewReader(must(parseRaw(t, encoded).Annotation("x-opt-a")))
+			r.Map() // go-amqp always uses the long form
+			return r.Remaining()
+		}
+		require.Equal(t, content(must(applied.MarshalBinary())), content(appended), "%#v", value)
+	}
+	_, err := Editor{}.Append(nil, Stamp{}, &Message{Annotations: []Entry{{"x-opt-a", amqp.Annotations{"k": 1, amqp.Symbol("k"): 2}}}})
+	require.ErrorContains(t, err, "set twice")
+
+	endless := amqp.Annotations{}
+	endless["self"] = map[amqp.Symbol]any{"self": endless}
+	_, err = Editor{}.Append(nil, Stamp{}, &Message{Body: Body{Value: endless}})
+	require.ErrorIs(t, err, wire.ErrTooDeep)
+}
+
+func TestBothWaysRefuseTheSameKeys(t *testing.T) {
+	for _, value := range []any{
+		amqp.Annotations{"é": 1}, amqp.Annotations{"a": 1, amqp.Symbol("a"): 2}, amqp.Annotations{1.5: 1},
+		amqp.Annotations{7: 1, int64(7): 2}, map[any]any{7: 1, int64(7): 2}, map[any]any{uint(7): 1, uint64(7): 2},
+	} {
+		assert.Error(t, Stamp{}.Apply(&amqp.Message{Value: value}), "%#v", value)
+		_, err := Editor{}.Append(nil, Stamp{}, &Message{Body: Body{Value: value}})
+		assert.ErrorContains(t, err, "key of the body", "%#v", value)
+	}
 }

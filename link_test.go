@@ -977,3 +977,31 @@ func TestOptionsRefuse(t *testing.T) {
 		require.Nil(t, o)
 	}
 }
+
+func TestAnySelector(t *testing.T) {
+	for _, text := range []string{`"site-name" = 'north'`, "hyphenated_props:site-name = 'north'", "n % 2 = 1", "JMSExpiration = 0", "colour = "} {
+		c := Consumer{Peer: Artemis(), Destination: Destination{Kind: Queue, Name: "q"}, Selector: text}
+		_, err := c.Link(1)
+		require.IsType(t, &WireError{}, err, text)
+		require.ErrorContains(t, err, "Consumer.AnySelector")
+
+		c.AnySelector = true
+		b := new(amqptest.Broker)
+		ctx, conn := connect(t, b, "")
+		_, err = c.Open(ctx, conn, 1, -1)
+		require.NoError(t, err)
+		require.Equal(t, text, attachOf(t, b, true).Selector)
+
+		c.Selector += "\xff"
+		_, err = c.Link(1)
+		require.ErrorIs(t, err, errNotUTF8)
+	}
+}
+
+func TestAnySelectorInJSONOnlyIfSet(t *testing.T) {
+	for _, set := range []bool{false, true} {
+		b, err := json.Marshal(Consumer{AnySelector: set})
+		require.NoError(t, err)
+		require.Equal(t, set, strings.Contains(string(b), "AnySelector"), "%s", b)
+	}
+}
