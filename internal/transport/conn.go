@@ -33,6 +33,9 @@ type Conn struct {
 	coordinators sync.Map    // has a key for each name of Coordinate
 	transacts    atomic.Bool // the peer may send states of transactions
 
+	moved      atomic.Uint64
+	peerClosed atomic.Bool // by a close frame
+
 	over     chan struct{} // closed when the peer has closed, or the connection has failed
 	markOver func()
 	flushed  chan struct{} // closed when the flusher has ended

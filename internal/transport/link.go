@@ -16,8 +16,8 @@ type Link struct {
 	receives bool
 	arriving uint32 // the delivery-id of the last received transfer; only the reader uses it
 
-	deliveries       atomic.Uint64
-	preSettles, worn atomic.Bool
+	deliveries              atomic.Uint64
+	preSettles, worn, letGo atomic.Bool
 
 	received atomic.Uint32 // a receiver's delivery-count as go-amqp has it
 
@@ -95,6 +95,7 @@ func (c *Conn) detach(f *frame) {
 func (c *Conn) detached(f *frame) {
 	key := f.link(detachHandle)
 	if l := c.in.links[key]; l != nil {
+		l.letGo.Store(true)
 		l.seal()
 	}
 	delete(c.in.links, key)

@@ -11,6 +11,7 @@ import (
 func (c *Conn) outgoing(f *frame) bool {
 	switch f.code {
 	case performTransfer:
+		c.moved.Add(uint64(len(f.payload)))
 		first := f.has(transferID)
 		if first {
 			f.cutEnvelope()

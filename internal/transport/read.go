@@ -93,6 +93,7 @@ func (c *Conn) readFrame() error {
 func (c *Conn) incoming(f *frame, prefix []byte) []byte {
 	switch f.code {
 	case performTransfer:
+		c.moved.Add(uint64(len(f.payload)))
 		return c.envelop(f, prefix)
 	case performDisposition:
 		c.plainOutcome(f)
@@ -100,6 +101,7 @@ func (c *Conn) incoming(f *frame, prefix []byte) []byte {
 	case performBegin, performAttach, performFlow, performDetach, performEnd:
 		c.follow(f)
 	case performClose:
+		c.peerClosed.Store(true)
 		c.markOver()
 	case performOpen, performSASLOutcome:
 		c.watch(f)

@@ -58,6 +58,11 @@ func (c *Conn) ended(channel uint16) {
 	if s := c.in.sessions[channel]; s != nil {
 		s.seal()
 	}
+	for key, l := range c.in.links {
+		if key.channel == channel {
+			l.letGo.Store(true)
+		}
+	}
 	delete(c.in.sessions, channel)
 	deleteChannel(c.in.links, channel)
 	deleteChannel(c.in.incomplete, channel)

@@ -42,10 +42,11 @@ func (id TxnID) equal(other TxnID) bool {
 
 // transacting is what a session has to do with transactions. Conn.mu guards it.
 type transacting struct {
-	asked       bool  // its link has asked for a coordinator
-	coordinator bool  // and has got one
-	declared    TxnID // the coordinator's last answer
-	enlisted    TxnID // of its transfers and acceptances
+	asked           bool  // its link has asked for a coordinator
+	coordinator     bool  // and has got one
+	declared        TxnID // the coordinator's last answer
+	enlisted        TxnID // of its transfers and acceptances
+	inside, outside bool  // see Link.Transacted
 }
 
 // Declare returns the message that asks a coordinator for a new transaction.
@@ -88,6 +89,14 @@ func (l *Link) Enlist(id TxnID) {
 	defer l.conn.mu.Unlock()
 	l.session.enlisted = id
 	l.conn.transacts.Store(true)
+}
+
+// Transacted reports whether the peer has answered an enlisted transfer of the link inside its
+// transaction, and whether it has accepted one outside, as a router does that ignores the state.
+func (l *Link) Transacted() (inside, outside bool) {
+	l.conn.mu.Lock()
+	defer l.conn.mu.Unlock()
+	return l.session.inside, l.session.outside
 }
 
 // Ended reports whether the link is sealed or has ended. go-amqp learns that later.
@@ -159,16 +168,21 @@ func (c *Conn) plainOutcome(f *frame) {
 	}
 	f.findFields()
 	code, fields := f.composite(dispositionState)
-	if code != stateDeclared && code != stateTransactional {
+	if code != stateDeclared && code != stateTransactional && code != stateAccepted {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	outcome := wire.AppendNull(nil) // unknown, as a plain send must not pass for accepted
 	switch s := c.in.sessions[f.channel]; {
+	case code == stateAccepted:
+		if s != nil && s.enlisted != nil {
+			s.outside = true
+		}
+		return
 	case s == nil:
 	case code == stateTransactional && s.enlisted.equal(fields[0]) && fields[1] != nil:
-		outcome = fields[1]
+		s.inside, outcome = true, fields[1]
 	case code == stateDeclared && s.coordinator:
 		r := wire.NewReader(fields[0])
 		if id := r.Binary(); r.Err() == nil && len(id) <= maxTxnID {

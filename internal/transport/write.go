@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"net"
 	"runtime"
+	"slices"
 	"time"
 )
 
-// gatherLimit is the number of waiting bytes from which Write blocks.
-const gatherLimit = 256 << 10
+const (
+	gatherLimit = 256 << 10 // waiting bytes from which Write blocks
+	maxPiece    = 128 << 10 // bytes in one write to the socket
+)
 
 // Write queues frames and protocol headers, however they are split into calls. A message must be a single
 // data section, whose content is sent. If sending fails, Read and the next Write return the error.
@@ -72,17 +75,28 @@ func (c *Conn) flush() {
 		runtime.Gosched() // let goroutines that are ready add their frames
 		c.mu.Lock()
 		batch, c.out = c.out, batch[:0]
-		var deadline time.Time
-		if c.timeout > 0 {
-			deadline = time.Now().Add(c.timeout)
-		}
+		timeout := c.timeout
 		c.mu.Unlock()
 		c.drained.Broadcast()
-		_ = c.Conn.SetWriteDeadline(deadline) // a tunnel may have no deadlines
-		if _, err := c.Conn.Write(batch); err != nil {
+		if err := c.writeBatch(batch, timeout); err != nil {
 			_ = c.fail(err)
 		}
 	}
+}
+
+// writeBatch writes to the socket. Each piece has the whole timeout, so a slow network is no error.
+func (c *Conn) writeBatch(batch []byte, timeout time.Duration) error {
+	for piece := range slices.Chunk(batch, maxPiece) {
+		var deadline time.Time
+		if timeout > 0 {
+			deadline = time.Now().Add(timeout)
+		}
+		_ = c.Conn.SetWriteDeadline(deadline) // a tunnel may have no deadlines
+		if _, err := c.Conn.Write(piece); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // awaitFrames waits for frames to send, and returns false if there will be none.
