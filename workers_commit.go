@@ -3,7 +3,6 @@ package amqpjms
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/amqpjms/amqpjms/internal/transport"
 )
@@ -43,9 +42,6 @@ func (r *workRun) committed(j *job, err error) {
 	r.committing--
 	if err != nil {
 		w := j.part[0]
-		if errors.Is(err, ErrOutcomeUnknown) && time.Since(j.since) < takeBackWait { // it may never come back
-			r.empty.settled(w)
-		}
 		w.decision, w.outputs, w.uncommitted = tryAgain(), nil, err
 		r.queue.resume(j)
 		return

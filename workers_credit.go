@@ -134,7 +134,9 @@ func (r *workRun) settled(works []*work, err error) {
 	}
 	for _, w := range works {
 		r.held, r.bytes = r.held-1, r.bytes-w.size
-		r.empty.settled(w)
+		if r.empty != nil {
+			r.watchSettled(w)
+		}
 		if w.pauses > 1 {
 			r.failing--
 		}

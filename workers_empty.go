@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/amqpjms/amqpjms/internal/transport"
 )
 
 const (
@@ -20,9 +22,8 @@ const (
 	// askLimit is how long a broker may send neither an answer nor a message.
 	askLimit = 15 * time.Second
 
-	// These are how long to wait for the messages of a lost link if it may have had some, and if it
-	// surely had. The second is longer than the minute after which brokers drop a silent connection.
-	takeBackWait  = 2 * time.Second
+	// takeBackLimit is how long to wait for a broker to let go of a lost link. It is longer than the
+	// minute after which brokers drop a silent connection.
 	takeBackLimit = 75 * time.Second
 
 	// mostReturns is how often a message that was given up may come back before it counts as staying.
@@ -39,7 +40,7 @@ const errUnconfirmed = reason("the source may not be empty")
 // while no message was held or expected back.
 type emptyWatch struct {
 	held        map[*work]identity
-	lastSettled identity
+	lastSettled identity  // of those that stay away unless their outcome is lost
 	lastNew     time.Time // when a message last arrived that had not been given up before
 
 	asking    time.Time // since when an answer is wanted, or zero
@@ -55,12 +56,12 @@ func (e *emptyWatch) isDry() bool        { return e != nil && e.dry }
 
 func (e *emptyWatch) endQuestion() { e.asking, e.sent = time.Time{}, false }
 
-// settled notes a message that is no longer held. e may be nil.
-func (e *emptyWatch) settled(w *work) {
-	if e != nil {
-		e.lastSettled = e.held[w]
-		delete(e.held, w)
+// watchSettled notes a message that is no longer held. r.mu is held.
+func (r *workRun) watchSettled(w *work) {
+	if committed := r.tx != nil && w.decision == settleAs(Accepted); !committed && !r.returns(w.decision.outcome) {
+		r.empty.lastSettled = r.empty.held[w]
 	}
+	delete(r.empty.held, w)
 }
 
 // watchArrival notes a message that has joined the queue. r.mu is held.
@@ -104,7 +105,7 @@ func (r *workRun) awaitEmpty(ctx context.Context) {
 		r.mu.Lock()
 		r.readAnswer()
 		r.ask()
-		wait, idle := r.tally.lostLinks.wait(), r.held == 0 && r.empty.dry && time.Since(r.flowed) > takeBackWait
+		wait, idle := r.tally.lostLinks.wait(), r.held == 0 && r.empty.dry && time.Since(r.flowed) > 2*time.Second
 		r.unlock()
 		if wait > 0 && idle && !warned {
 			warned = true
@@ -181,9 +182,10 @@ func identify(w *work) identity {
 // mayBeNew reports whether a message that looks like an earlier one could be another with the same bytes.
 func (w *work) mayBeNew() bool { return w.count == 1 && identify(w).id.IsZero() }
 
-// A lostLink is an earlier link of a consumer. Until the broker notices the loss, it keeps that link's
-// messages and tells the next one that it has none.
+// A lostLink is an earlier link of a consumer. Until the broker has let go of it, it keeps that link's
+// messages, fills its credit with more, and tells the next link that it has none.
 type lostLink struct {
+	link        *transport.Link
 	held        map[identity]bool // those that have not come back
 	lastSettled identity          // if any outcome was lost, this one was
 	until       time.Time         // after that, another consumer is assumed to have them
@@ -197,32 +199,38 @@ func (l lostLink) isBack(w *work, who identity) bool {
 	return had && (!w.mayBeNew() || len(l.held) == 0)
 }
 
+// wait returns how much longer the link's messages are expected.
+func (l lostLink) wait() time.Duration {
+	if l.link.LetGo() {
+		return 0
+	}
+	return time.Until(l.until)
+}
+
 type lostLinks []lostLink
 
-// wait returns how much longer their messages are expected.
 func (links lostLinks) wait() (longest time.Duration) {
 	for _, l := range links {
-		longest = max(longest, time.Until(l.until))
+		longest = max(longest, l.wait())
 	}
 	return longest
 }
 
-// watchLoss tells the next run what this one had, as its link may be lost. r.mu is held.
+// watchLoss tells the next run what this one had, as the broker may not have let go of its link. r.mu is held.
 func (r *workRun) watchLoss() {
 	e, from := r.empty, &r.Consumer
 	if r.policy.preSettled() || from.endsWithLink() {
 		return // nothing comes back
 	}
+	if r.credit <= 0 && len(e.held) == 0 && e.lastSettled == (identity{}) && len(r.absent) == 0 {
+		return // it has no message, and can get none
+	}
 	held := map[identity]bool{}
 	for _, who := range e.held {
 		held[who] = true
 	}
-	wait := takeBackWait
-	if silent := e.sent && time.Since(e.asking) > time.Second; silent || len(e.held) > 0 {
-		wait = takeBackLimit
-	}
-	expected := slices.DeleteFunc(r.tally.lostLinks, func(l lostLink) bool { return time.Until(l.until) <= 0 })
-	r.tally.lostLinks = append(expected, lostLink{held, e.lastSettled, time.Now().Add(wait)})
+	expected := slices.DeleteFunc(r.tally.lostLinks, func(l lostLink) bool { return l.wait() <= 0 })
+	r.tally.lostLinks = append(expected, lostLink{r.transport, held, e.lastSettled, time.Now().Add(takeBackLimit)})
 }
 
 // endsWithLink reports whether the consumer's messages are dropped when its link ends. ADDRESS::QUEUE

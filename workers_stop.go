@@ -73,13 +73,12 @@ func (r *workRun) releaseRest(ctx context.Context) error {
 	if r.policy.preSettled() && !r.lost && r.held > 0 {
 		overrun("pre-settled messages not handled", r.held)
 	}
+	if r.empty != nil {
+		r.watchLoss()
+	}
 	r.forgetAll()
 	if r.lost {
 		r.window.Lost(r.held + r.credit)
-	}
-	// A commit can fail on a dead connection before the link counts as lost.
-	if r.empty != nil && (r.lost || !errors.Is(r.end, errCommitRefused)) {
-		r.watchLoss()
 	}
 	end, lost, rest := r.end, r.lost, r.queue.rest()
 	r.unlock()
