@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/throttle"
 )
 
 // Unsubscribe deletes a durable subscription with its messages, unless it is shared and has consumers
@@ -31,7 +32,7 @@ func (c *Client) Unsubscribe(ctx context.Context, from Consumer) error {
 	if err != nil {
 		return err
 	}
-	o, leave, err := k.receive(ctx, from, l, options)
+	o, leave, err := k.receive(ctx, throttle.Request, from, l, options)
 	if err != nil {
 		return err
 	}
@@ -99,7 +100,7 @@ func (c *Client) claim(from Consumer, exclusive bool) (n int, release func(), er
 // attachUntilDone attaches a consumer and calls use, again and again, until use reports that it
 // is done, the peer refuses the link for good, or ctx ends. Until leaving ends, it waits for
 // the peer to confirm the end of each link. It reports nil for each attach, and the reason of each loss.
-func (c *Client) attachUntilDone(ctx, leaving context.Context, from Consumer, o *ConsumeOptions, report func(error), use func(*connection, Consumer, *OpenConsumer) (done bool, err error)) error {
+func (c *Client) attachUntilDone(ctx, leaving context.Context, purpose throttle.Use, from Consumer, o *ConsumeOptions, report func(error), use func(*connection, Consumer, *OpenConsumer) (done bool, err error)) error {
 	n, release, err := c.claim(from, false)
 	if err != nil {
 		return err
@@ -116,7 +117,7 @@ func (c *Client) attachUntilDone(ctx, leaving context.Context, from Consumer, o 
 		if err != nil {
 			return err
 		}
-		open, leave, err := k.receive(ctx, from, l, options)
+		open, leave, err := k.receive(ctx, purpose, from, l, options)
 		if err == nil {
 			since := time.Now()
 			var done bool

@@ -15,11 +15,12 @@ import (
 )
 
 const (
-	maxSenders   = 128                    // idle links that a connection keeps
-	leaveLimit   = 5 * time.Second        // for the peer to confirm the end of a link
-	finishLimit  = 2 * time.Second        // for sends in flight at Close
-	answerLimit  = time.Minute            // after which an unanswered begin, detach or end costs the connection
-	cleanupPause = 200 * time.Millisecond // for a peer that cleans up after it has answered, and gives no sign when it is done
+	maxSenders      = 128                    // idle links that a connection keeps
+	leaveLimit      = 5 * time.Second        // for the peer to confirm the end of a link
+	finishLimit     = 2 * time.Second        // for sends in flight at Close
+	answerLimit     = time.Minute            // after which an unanswered begin, detach or end costs the connection
+	busyAnswerLimit = 5 * time.Minute        // likewise, while messages keep moving
+	cleanupPause    = 200 * time.Millisecond // for a peer that cleans up after it has answered, and gives no sign when it is done
 )
 
 const (
@@ -44,11 +45,12 @@ type connection struct {
 	roundTrip time.Duration // as measured while connecting
 	amqp      *amqp.Conn
 	transport *transport.Conn
-	peer      Peer          // how to address and encode: ClientOptions.Peer if that is set, and otherwise detected
-	detected  Peer          // what really answers, even if ClientOptions.Peer differs; peer for an unknown product
-	probes    bool          // delays need a test of the scheduler
-	sessions  chan struct{} // has an element for each session; one too many ends the connection
-	receiving chan struct{} // likewise for receivers, which leave a session for sending
+	peer      Peer             // how to address and encode: ClientOptions.Peer if that is set, and otherwise detected
+	detected  Peer             // what really answers, even if ClientOptions.Peer differs; peer for an unknown product
+	mayRoute  bool             // the peer is no known broker, so it may pass messages and outcomes on, as a router does
+	probes    bool             // delays need a test of the scheduler
+	sessions  chan struct{}    // has an element for each session; one too many ends the connection
+	budget    *throttle.Budget // says who may have them
 
 	ctx       context.Context // ends when the connection is closed
 	cancel    func()
@@ -58,7 +60,7 @@ type connection struct {
 	scheduler lazy[bool]
 
 	coordinates lazy[bool]
-	lanes       throttle.Lanes // of transactions
+	routes      routeTable
 
 	warnedOfForm, warnedOfTopic sync.Once  // see warnOfDelay
 	warnedOfUnit                *sync.Once // for all connections of the Client
@@ -73,6 +75,9 @@ type connection struct {
 }
 
 func (k *connection) lost() bool { return isDone(k.amqp.Done()) }
+
+// lossError returns why a lost connection has ended.
+func (k *connection) lossError() error { return cmp.Or(k.amqp.Err(), error(&amqp.ConnError{})) }
 
 // close gives sends in flight a moment, closes the connection, and waits for its goroutines.
 func (k *connection) close() {
@@ -106,9 +111,21 @@ func (k *connection) spawnLocked(wg *sync.WaitGroup, f func()) {
 	}
 }
 
+// claim waits until the budget has sessions, or the connection is lost.
+func (k *connection) claim(ctx context.Context, use throttle.Use, sessions int) (*throttle.Claim, error) {
+	waiting, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(k.ctx, cancel)()
+	claim, err := k.budget.Claim(waiting, use, sessions)
+	if err == context.Canceled && ctx.Err() == nil {
+		return nil, k.lossError()
+	}
+	return claim, err
+}
+
 // withSession is runSession for a sender, which must not wait for a receiver to end.
 func (k *connection) withSession(ctx context.Context, use func(*amqp.Session)) error {
-	if len(k.receiving) == cap(k.sessions) {
+	if k.budget.Senders() == 0 {
 		return errOneSession
 	}
 	return k.runSession(ctx, use)
@@ -175,12 +192,32 @@ func (k *connection) end(session *amqp.Session) {
 }
 
 // expectAnswer cuts the connection unless answered is called in time. Nothing else frees the channel
-// of a session that the peer ignores.
-func (k *connection) expectAnswer(frame string) (answered func() bool) {
-	return time.AfterFunc(answerLimit, func() {
-		k.log.Warn("amqpjms: no answer from the peer, will reconnect", "address", k.address, "frame", frame, "waited", answerLimit)
-		k.transport.Abort()
-	}).Stop
+// of a session that the peer ignores. While many bytes move, the frame or its answer may be waiting
+// behind them, so that time is extended.
+func (k *connection) expectAnswer(frame string) (answered func()) {
+	const manyBytes = 64 << 10
+	start := time.Now()
+	var done atomic.Bool
+	var next atomic.Pointer[time.Timer]
+	var wait func()
+	wait = func() {
+		before := k.transport.Moved()
+		next.Store(time.AfterFunc(answerLimit, func() {
+			switch waited := time.Since(start); {
+			case done.Load():
+			case k.transport.Moved()-before >= manyBytes && waited < busyAnswerLimit:
+				wait()
+			default:
+				k.log.Warn("amqpjms: no answer from the peer, will reconnect", "address", k.address, "frame", frame, "waited", waited.Round(time.Second))
+				k.transport.Abort()
+			}
+		}))
+	}
+	wait()
+	return func() {
+		done.Store(true)
+		next.Load().Stop()
+	}
 }
 
 func (k *connection) awaitCleanup() {
@@ -218,26 +255,23 @@ func (k *connection) fits(l *Link) error {
 
 // receive attaches a consumer once there is room. Unless it fails, the caller must call leave, whose
 // context limits only the wait for the peer.
-func (k *connection) receive(ctx context.Context, from Consumer, l Link, options *amqp.ReceiverOptions) (_ *OpenConsumer, leave func(context.Context), _ error) {
+func (k *connection) receive(ctx context.Context, use throttle.Use, from Consumer, l Link, options *amqp.ReceiverOptions) (_ *OpenConsumer, leave func(context.Context), _ error) {
 	if err := k.fits(&l); err != nil {
 		return nil, nil, err
 	}
-	select {
-	case k.receiving <- struct{}{}:
-		k.mu.Lock()
-		k.trim()
-		k.mu.Unlock()
-	case <-ctx.Done():
-		return nil, nil, ctx.Err()
-	case <-k.amqp.Done():
-		return nil, nil, cmp.Or(k.amqp.Err(), error(&amqp.ConnError{}))
+	claim, err := k.claim(ctx, use, 1)
+	if err != nil {
+		return nil, nil, err
 	}
+	k.mu.Lock()
+	k.trim()
+	k.mu.Unlock()
 	o := &OpenConsumer{Destination: from.Destination, durable: from.Durable}
 	wanted, cancel := context.WithCancel(k.ctx)
 	attached, left := make(chan error, 2), make(chan struct{})
 	k.spawn(&k.tasks, func() {
 		defer close(left)
-		defer func() { <-k.receiving }()
+		defer claim.Free()
 		if from.Shared && !from.Durable && k.peer.deletesSubscriptionsLate() {
 			defer k.oldSubscriptions.Enter(wanted, leaveLimit)()
 			defer k.awaitCleanup() // before leave returns, as another Client may be next

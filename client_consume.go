@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/throttle"
 	"github.com/amqpjms/amqpjms/internal/window"
 )
 
@@ -134,14 +135,14 @@ func (c *Client) consume(ctx context.Context, from Consumer, o *ConsumeOptions, 
 	defer context.AfterFunc(c.consuming, cancel)()
 
 	size, history := options.window(from), new(commitHistory)
-	err := c.attachUntilDone(running, c.life, from, &options, m.report, func(k *connection, from Consumer, open *OpenConsumer) (bool, error) {
+	err := c.attachUntilDone(running, c.life, throttle.Consumer, from, &options, m.report, func(k *connection, from Consumer, open *OpenConsumer) (bool, error) {
 		s := &consumption{client: c, conn: k, options: &options, workers: options.workers(from), canceled: ctx.Done(), monitor: m, window: size}
 		s.link = k.transport.Link(open.Receiver.LinkName())
 		if h.transacts {
 			if err := k.checkTransactions(running); err != nil {
-				return errors.Is(err, ErrUnsupported), err
+				return errors.Is(err, ErrUnsupported) && !k.isPassingShortage(err), err
 			}
-			s.tx = newCommitQueue(c, k, history)
+			s.tx = newCommitQueue(running, c, k, history)
 		}
 		if options.Attached != nil {
 			options.Attached()
@@ -188,7 +189,7 @@ func (c *Client) addConsumer(m *monitor) error {
 	if c.consuming.Err() != nil {
 		return cmp.Or(context.Cause(c.life), errClientClosed)
 	}
-	if most := max(cap(c.conn.receiving)-1, 1); len(c.monitors) >= most { // one is for replies
+	if most := max(cap(c.conn.sessions)-2, 1); len(c.monitors) >= most { // one is for sending, and one for replies
 		return invalid("consumer", m.from.Destination.brief(), fmt.Sprintf("the connection has sessions for %d consumers: dial another Client", most))
 	}
 	c.monitors = append(c.monitors, m)

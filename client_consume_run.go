@@ -67,7 +67,7 @@ func (s *consumption) run(ctx context.Context, link workSource, h handler) (done
 	})
 	setup := workSetup{
 		Workers: s.workers, policy: s, link: link, transport: s.link, tally: s.monitor.workTally,
-		givesUp: true, batchWait: s.options.BatchWait, untilEmpty: s.options.UntilEmpty,
+		givesUp: true, marksTried: s.conn.mayRoute, batchWait: s.options.BatchWait, untilEmpty: s.options.UntilEmpty,
 		handle: func(ctx context.Context, part []*work) (Outcome, error) { return Accepted, h.call(ctx, s.conn, part) },
 	}
 	if s.tx != nil {
@@ -128,6 +128,10 @@ func (s *consumption) failed(ctx context.Context, part []*work, err error) decis
 	case curable && s.ending() && !s.preSettled(): // the end may be why it failed
 		log.WarnContext(ctx, "amqpjms: handler failed while its link was ending, the message returns to the broker", "error", err)
 		return tryAgain()
+	case curable && errors.Is(d.uncommitted, errBlameless):
+		log.WarnContext(ctx, "amqpjms: commit failed, will retry without counting an attempt", "error", err)
+		s.monitor.retried.Add(1)
+		return tryAgainUncounted()
 	case curable && (s.options.Attempts == 0 || attempt < s.options.Attempts):
 		log.WarnContext(ctx, "amqpjms: handler failed, will retry", "attempt", attempt, "error", err)
 		s.monitor.retried.Add(int64(len(part)))

@@ -32,6 +32,17 @@ func (k *connection) hasOwnSchedule(encoded []byte) bool {
 	return m.Parse(encoded) == nil && m.mayBeHeld(&k.detected, nil, time.Now().UnixMilli())
 }
 
+// mayFailAfterCommit reports whether an encoded message has a schedule for which the broker may reject a
+// commit that it has stored. A plain delay is no such schedule.
+func (k *connection) mayFailAfterCommit(encoded []byte) bool {
+	var m RawMessage
+	if !k.detected.schedulesAfterCommit() || m.Parse(encoded) != nil {
+		return false
+	}
+	now := time.Now().UnixMilli()
+	return slices.ContainsFunc(repeatingSchedules[:], func(s schedule) bool { return m.waits(s, now) })
+}
+
 // checkSchedules returns an error if an encoded message has schedules, and the broker serves neither one of
 // them nor the producer's delay. delayed says whether there is such a delay.
 func (k *connection) checkSchedules(ctx context.Context, encoded []byte, delayed bool) error {

@@ -15,6 +15,7 @@ import (
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/endpoint"
 	"github.com/amqpjms/amqpjms/internal/goamqp"
+	"github.com/amqpjms/amqpjms/internal/throttle"
 	"github.com/amqpjms/amqpjms/internal/transport"
 )
 
@@ -195,9 +196,11 @@ func (d *dialer) newConnection(e endpoint.Endpoint, conn *amqp.Conn, t *transpor
 	if k.detected = peer; !peer.hasProduct() {
 		k.detected = k.peer
 	}
+	_, named := conn.Properties()["product"]
+	k.mayRoute = !peer.hasProduct() && (named || !k.peer.hasProduct())
 	k.probes = k.detected.hidesScheduler() && !d.options.AssumeScheduler
 	k.sessions = make(chan struct{}, min(t.Peer().Sessions, int(cmp.Or(d.options.Conn.MaxSessions, math.MaxUint16))))
-	k.receiving = make(chan struct{}, max(cap(k.sessions)-1, 1))
+	k.budget = throttle.NewBudget(cap(k.sessions), maxSenders)
 	k.ctx, k.cancel = context.WithCancel(context.Background())
 	return k
 }

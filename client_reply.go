@@ -57,6 +57,8 @@ func (c *Client) sendReply(ctx context.Context, p Producer, m *Message) (v verdi
 			return throttle.Taken
 		case errors.As(v.cause, new(*ValueError)), errors.Is(v.cause, ErrUnsupported), v.isGone(to):
 			return throttle.Untried
+		case errors.Is(v.cause, ErrNotAccepted):
+			return throttle.Refused
 		}
 		return throttle.NotTaken
 	}
@@ -66,7 +68,7 @@ func (c *Client) sendReply(ctx context.Context, p Producer, m *Message) (v verdi
 			break // try fails likewise
 		}
 		trial := 250*time.Millisecond + 4*k.roundTrip // enough to attach and send
-		switch stuck := k.requesters.Do(ctx, to, trial, try); {
+		switch stuck := k.requesters.Do(ctx, to, trial, func() bool { return k.ping(to) }, try); {
 		case !stuck, errors.Is(ctx.Err(), context.Canceled), c.life.Err() != nil:
 			return v
 		case !k.lost():
@@ -77,6 +79,20 @@ func (c *Client) sendReply(ctx context.Context, p Producer, m *Message) (v verdi
 	}
 	try(ctx)
 	return v
+}
+
+// ping reports whether the peer has answered a new question, after it has got all messages for a
+// destination so far. The question needs a session. If none is free, time alone must do.
+func (k *connection) ping(to Destination) bool {
+	k.mu.Lock()
+	s := k.senders[senderKey{to: to}]
+	k.mu.Unlock()
+	if s != nil && isDone(s.ready) && s.err == nil {
+		if _, midway := s.link.Frames(); midway {
+			return false
+		}
+	}
+	return len(k.sessions) == cap(k.sessions) || k.withSession(k.ctx, func(*amqp.Session) {}) == nil
 }
 
 // stuck makes the verdict on a reply to a stuck destination permanent, and explains it.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/throttle"
 )
 
 // Request sends m like [Client.Send], and waits for the reply until ctx ends. An empty correlation id
@@ -85,7 +86,7 @@ func (c *Client) requestBySelector(ctx context.Context, p Producer, m *Message, 
 	from := Consumer{Destination: m.ReplyTo, Selector: strings.Join(selectors, " OR ")}
 	var reply View
 	var sent bool
-	err := c.attachUntilDone(ctx, ctx, from, &ConsumeOptions{}, func(error) {}, func(k *connection, from Consumer, o *OpenConsumer) (done bool, _ error) {
+	err := c.attachUntilDone(ctx, ctx, throttle.Request, from, &ConsumeOptions{}, func(error) {}, func(k *connection, from Consumer, o *OpenConsumer) (done bool, _ error) {
 		if !sent {
 			v := c.send(ctx, p.Destination, messageEncoder(ctx, p, m, time.Now(), new(Stamp)))
 			err := c.report(p.Destination, v)
@@ -146,7 +147,7 @@ func (k *connection) openReplies() (*replyQueue, error) {
 	}
 	ctx, cancel := context.WithTimeout(k.ctx, connectLimit) // or all later requests would wait for it too
 	defer cancel()
-	o, leave, err := k.receive(ctx, from, l, options)
+	o, leave, err := k.receive(ctx, throttle.Consumer, from, l, options)
 	if err == context.DeadlineExceeded { // not that of a caller
 		return nil, errAttachUnanswered
 	}

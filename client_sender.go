@@ -23,12 +23,14 @@ type sender struct {
 	users int
 	used  uint64 // when, by connection.uses
 
-	ready      chan struct{} // closed when the fields below are set
-	amqp       *amqp.Sender
-	link       *transport.Link
-	maxMessage uint64 // in bytes; 0 for no limit
-	fansOut    bool   // some queues may have taken a message that is rejected
-	err        error
+	attaching chan struct{} // closed when the session has begun
+
+	ready         chan struct{} // closed when the fields below are set
+	amqp          *amqp.Sender
+	link          *transport.Link
+	maxMessage    uint64 // in bytes; 0 for no limit
+	keepsRejected bool   // a message that the peer rejects may have taken effect
+	err           error
 }
 
 // await waits until a held sender is attached.
@@ -48,7 +50,7 @@ func (k *connection) holdSender(key senderKey) *sender {
 	s := k.senders[key]
 	if s == nil {
 		ctx, cancel := context.WithCancel(k.ctx)
-		s = &sender{senderKey: key, conn: k, gate: newSendGate(), close: cancel, ready: make(chan struct{})}
+		s = &sender{senderKey: key, conn: k, gate: newSendGate(), close: cancel, attaching: make(chan struct{}), ready: make(chan struct{})}
 		k.senders[key] = s
 		k.spawnLocked(&k.finishing, func() { k.serveSender(ctx, s) })
 	}
@@ -93,7 +95,7 @@ func (k *connection) dropSender(s *sender) {
 
 // trim closes the senders that have been idle for longest, while there are too many. k.mu is held.
 func (k *connection) trim() {
-	for k.closed || len(k.senders) > min(maxSenders, cap(k.sessions)-len(k.receiving)) {
+	for k.closed || len(k.senders) > min(maxSenders, k.budget.Senders()) {
 		var oldest *sender
 		for _, s := range k.senders {
 			if s.users == 0 && (oldest == nil || s.used < oldest.used) {
@@ -117,6 +119,7 @@ func (k *connection) serveSender(ctx context.Context, s *sender) {
 		close(s.ready)
 	}
 	if err := k.withSession(ctx, func(session *amqp.Session) {
+		close(s.attaching)
 		report(k.attachSender(ctx, session, s))
 		<-ctx.Done()
 	}); err != nil {
@@ -132,7 +135,7 @@ func (k *connection) attachSender(ctx context.Context, session *amqp.Session, s 
 	if err != nil {
 		return err
 	}
-	s.fansOut = k.peer.rejectsPartly(l.Address)
+	s.keepsRejected = k.peer.rejectsPartly(l.Address) || k.mayRoute && s.to.Kind.IsTopic()
 	options, err := l.SenderOptions()
 	if err := cmp.Or(err, k.fits(&l)); err != nil {
 		return err

@@ -9,8 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/Azure/go-amqp"
 )
 
 // A Status is a snapshot of a [Client], for probes and metrics. Its counts start at Dial.
@@ -53,7 +51,7 @@ func (c *Client) Status() Status {
 	s.Sent, s.NotSent, s.Unknown = c.sends.sent.Load(), c.sends.notSent.Load(), c.sends.unknown.Load()
 	down := context.Cause(c.life)
 	if down == nil && k.lost() {
-		down = fmt.Errorf("amqpjms: not connected: %w", cmp.Or(outage, k.amqp.Err(), error(&amqp.ConnError{})))
+		down = fmt.Errorf("amqpjms: not connected: %w", cmp.Or(outage, k.lossError()))
 	}
 	var errs []error
 	for _, m := range consumers {

@@ -11,6 +11,8 @@ import (
 // errLinkEnded marks a message that did not leave, because its link had ended.
 const errLinkEnded = reason("the link has ended")
 
+var errOutsideTx = ErrUnsupported.because("the peer has accepted a message outside its transaction, as a router does")
+
 // transfer sends an encoded message once, on the sender for its destination.
 func (k *connection) transfer(ctx context.Context, to Destination, encoded []byte) verdict {
 	s := k.holdSender(senderKey{to: to})
@@ -78,12 +80,18 @@ func (s *sender) decide(ctx context.Context, receipt *amqp.SendReceipt, err erro
 		}
 	}
 	f := s.fateOf(state)
+	var inside, outside bool
+	if s.isEnlisted() {
+		inside, outside = s.link.Transacted()
+	}
 	switch {
-	case f == fateSent:
-		return verdict{fate: f}
 	case errors.Is(err, errLinkEnded):
 		return fateKept.because(err)
-	case s.isEnlisted(): // a transaction with a failed transfer is never committed
+	case outside:
+		return fateUnknown.because(errOutsideTx)
+	case f == fateSent:
+		return verdict{fate: f}
+	case inside, s.isEnlisted() && !s.conn.mayRoute: // a transaction with a failed transfer is never committed
 		f = fateRolledBack
 	}
 	switch {
@@ -97,7 +105,7 @@ func (s *sender) decide(ctx context.Context, receipt *amqp.SendReceipt, err erro
 
 // fateOf returns what an outcome says about a message outside a transaction. state may be nil.
 func (s *sender) fateOf(state amqp.DeliveryState) fate {
-	switch state.(type) {
+	switch state := state.(type) {
 	case *amqp.StateAccepted:
 		return fateSent
 	case *amqp.StateReleased:
@@ -106,7 +114,7 @@ func (s *sender) fateOf(state amqp.DeliveryState) fate {
 		}
 		return fateRefused
 	case *amqp.StateRejected:
-		if !s.fansOut {
+		if !s.keepsRejected && !s.conn.detected.mayHaveCommitted(state.Error) {
 			return fateRefused
 		}
 	}

@@ -37,9 +37,9 @@ type Tx struct {
 // Messages to one destination keep their order. f is called at most once, and its error is returned as
 // it is. docs/transactions.md says what is promised.
 //
-// Any other error matches [ErrNotSent], or [ErrOutcomeUnknown] if the commit got no answer. A destination
-// that takes nothing for 5 s fails the transaction. For a broker without transactions, such as RabbitMQ,
-// the error also matches [ErrUnsupported], and f is not called.
+// Any other error matches [ErrNotSent], or else [ErrOutcomeUnknown], as when the commit got no answer. A
+// destination that takes nothing for 5 s, while the broker answers otherwise, fails the transaction. For a
+// broker without transactions, such as RabbitMQ, the error also matches [ErrUnsupported], and f is not called.
 func (c *Client) Transact(ctx context.Context, f func(*Tx) error) error {
 	if f == nil {
 		return ErrNotSent.mark(errNilHandler())
@@ -59,13 +59,18 @@ func (c *Client) Transact(ctx context.Context, f func(*Tx) error) error {
 			return notCommitted(err)
 		}
 	}
-	switch v := (&committer{client: c, conn: k}).commit(ctx, []*txUnit{u}, nil); {
-	case v.fate == fateUnknown:
-		return outcomeUnknown(v.cause)
-	case v.fate != fateSent || u.err != nil:
-		return notCommitted(cmp.Or(v.cause, u.err))
+	v := (&committer{client: c, conn: k}).commit(ctx, []*txUnit{u}, nil)
+	switch err := cmp.Or(v.cause, u.err); u.fateIn(v) {
+	case fateSent:
+		return nil
+	case fateUnknown:
+		if errors.Is(err, ErrNotSent) { // which is true only of the output that has failed
+			return &partialError{err}
+		}
+		return outcomeUnknown(err)
+	default:
+		return notCommitted(err)
 	}
-	return nil
 }
 
 func notCommitted(err error) error {
@@ -190,6 +195,7 @@ func (tx *Tx) add(o output, encoderFor func(context.Context) encoder) (err error
 		return err
 	}
 	o.encoded, err = encoderFor(tx.ctx)(tx.conn, nil)
+	o.failsLate = err == nil && tx.conn.mayFailAfterCommit(o.encoded)
 	destinations := withDestination(tx.destinations, o.to)
 	switch {
 	case err != nil:

@@ -2,6 +2,7 @@ package amqpjms
 
 import (
 	"cmp"
+	"context"
 	"slices"
 )
 
@@ -22,9 +23,9 @@ type commitQueue struct {
 	err     error // of a commit; only a new attach shows what remains after that
 }
 
-func newCommitQueue(c *Client, k *connection, history *commitHistory) *commitQueue {
+func newCommitQueue(stopping context.Context, c *Client, k *connection, history *commitHistory) *commitQueue {
 	history.attached()
-	return &commitQueue{committer: committer{client: c, conn: k}, history: history}
+	return &commitQueue{committer: committer{client: c, conn: k, stopping: stopping}, history: history}
 }
 
 func (q *commitQueue) recall(w *work) { q.history.recall(w) }
@@ -74,18 +75,20 @@ func (q *commitQueue) commitAll(r *workRun) {
 
 // nextUnits returns the work of the first waiting jobs, as many as may share a transaction.
 func (q *commitQueue) nextUnits() (units []*txUnit) {
-	var destinations []Destination
-	var bytes int
+	sizes, bytes := map[Destination]int{}, 0
+	most := min(maxTxDestinations, q.conn.txRoom())
 	for i, j := range q.waiting {
-		w := j.part[0]
-		for _, o := range w.outputs {
-			destinations, bytes = withDestination(destinations, o.to), bytes+len(o.encoded)
+		u := &txUnit{outputs: j.part[0].outputs, input: j.part[0]}
+		alone, overfills := u.mayFailLate() || q.history.has(u.input), false
+		for _, o := range u.outputs {
+			sizes[o.to], bytes = sizes[o.to]+len(o.encoded), bytes+len(o.encoded)
+			room := q.destinations[o.to].room
+			overfills = overfills || room > 0 && sizes[o.to] > room
 		}
-		alone := q.history.has(w)
-		if i > 0 && (alone || bytes > fullTxBytes || len(destinations) > min(maxTxDestinations, q.conn.txRoom())) {
+		if i > 0 && (alone || overfills || bytes > fullTxBytes || len(sizes) > most) {
 			break
 		}
-		if units = append(units, &txUnit{outputs: w.outputs, input: w}); alone {
+		if units = append(units, u); alone {
 			break
 		}
 	}

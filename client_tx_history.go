@@ -43,7 +43,7 @@ func (h *commitHistory) recall(w *work) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	r := h.messages[w.sum]
-	mayBeCommitted := r.retries == 0 && errors.Is(r.err, ErrOutcomeUnknown)
+	mayBeCommitted := r.retries == 0 && errors.Is(r.err, ErrOutcomeUnknown) && !errors.Is(r.err, ErrNotAccepted)
 	if r.err == nil || w.err != nil || r.attach == h.attach || mayBeCommitted && w.mayBeNew() {
 		return
 	}
@@ -75,6 +75,9 @@ func (h *commitHistory) note(units []*txUnit, err error) {
 		case !errors.Is(err, errCommitRefused):
 		case len(units) == 1:
 			now := refusedCommit{retries: u.input.retries, err: err}
+			if u.mayFailLate() && errors.Is(err, ErrNotAccepted) { // each retry would duplicate its other outputs
+				now.err = Permanent(err)
+			}
 			if last := h.messages[u.input.sum]; last.err != nil { // perhaps of another with the same bytes
 				now.retries = max(now.retries, last.retries+1)
 			}

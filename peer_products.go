@@ -1,6 +1,10 @@
 package amqpjms
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/Azure/go-amqp"
+)
 
 // This file holds what Peer.Product decides when messages are sent and received. property_broker.go lists
 // the properties and annotations that each product acts on, and Check has its own list of their defects.
@@ -154,3 +158,19 @@ func (p *Peer) ownSchedules() []schedule {
 
 // lacksTransactions reports whether the peer is known to have no coordinator, so that none is asked for.
 func (p *Peer) lacksTransactions() bool { return p.isRabbitMQ() }
+
+// schedulesAfterCommit reports whether the peer starts the schedules of a transaction only when it has
+// stored the commit, and rejects that commit if it does not like one.
+func (p *Peer) schedulesAfterCommit() bool { return p.Product == productActiveMQ }
+
+// mayHaveCommitted reports whether the peer gives this error also for a commit that it has stored.
+// e may be nil.
+func (p *Peer) mayHaveCommitted(e *amqp.Error) bool {
+	return p.Product == productActiveMQ && e != nil && strings.HasPrefix(e.Description, "STORE COMMIT FAILED")
+}
+
+// saysRoomIsBack reports whether the peer has rejected a message in a transaction only because it had to
+// wait for room, which is there now. e may be nil.
+func (p *Peer) saysRoomIsBack(e *amqp.Error) bool {
+	return p.Product == productActiveMQ && e != nil && strings.Contains(e.Description, "Send transaction completed while waiting for space")
+}

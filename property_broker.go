@@ -294,6 +294,12 @@ func namesSchedule(entries []Entry) bool {
 	return false
 }
 
+// repeatingSchedules are ActiveMQ Classic's own schedules, which say more than when to start.
+var repeatingSchedules = [...]schedule{
+	{"AMQ_SCHEDULED_PERIOD", true}, {"AMQ_SCHEDULED_REPEAT", true}, {"AMQ_SCHEDULED_CRON", true},
+	{annotationPeriod, false}, {"x-opt-delivery-repeat", false}, {annotationCron, false},
+}
+
 // schedules returns the schedules of the message that are not due at a time in milliseconds.
 func (m *RawMessage) schedules(now int64) (pending []schedule) {
 	for _, name := range scheduleNames {

@@ -18,13 +18,17 @@ type workCommitter interface {
 
 // An output is an encoded message of a transaction.
 type output struct {
-	to      Destination
-	encoded []byte
-	reply   bool // it is dropped if the requester has left
+	to        Destination
+	encoded   []byte
+	reply     bool // it is dropped if the requester has left
+	failsLate bool // the broker may reject its commit after it has stored that
 }
 
 // errCommitRefused marks the error of a commit that the broker did not want.
 const errCommitRefused = reason("the broker refused the commit")
+
+// errBlameless marks a failure that is not known to be the message's own. It does not count as an attempt.
+const errBlameless = reason("the message may not be at fault")
 
 // awaitCommit frees the handler of a job whose message is to be accepted in a transaction.
 func (r *workRun) awaitCommit(j *job) *job {

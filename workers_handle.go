@@ -20,12 +20,14 @@ type step uint8
 
 const (
 	stepRetry  step = iota // try again after a pause, or release if the run ends first
+	stepWait               // likewise, but it was no attempt
 	stepHalve              // handle each half as a batch of its own
 	stepSettle             // they are handled or given up
 	stepSkip               // settle them, but count them as neither
 )
 
 func tryAgain() decision          { return decision{step: stepRetry} }
+func tryAgainUncounted() decision { return decision{step: stepWait} }
 func halve() decision             { return decision{step: stepHalve} }
 func settleAs(o Outcome) decision { return decision{stepSettle, o} }
 func skipAs(o Outcome) decision   { return decision{stepSkip, o} }
@@ -70,6 +72,9 @@ func (r *workRun) call(part []*work) (_ decision, err error) {
 	case w.uncommitted != nil || w.err != nil:
 		return decision{}, cmp.Or(w.uncommitted, w.err)
 	}
+	for _, w := range part {
+		w.tried = true
+	}
 	defer recoverTo(&err)
 	o, err := r.handle(r.working, part)
 	return settleAs(o), err
@@ -89,6 +94,8 @@ func (r *workRun) handled(j *job, d decision, err error) *job {
 		case stepRetry:
 			first.retries++
 			return r.pause(j, r.backoff(first.retries))
+		case stepWait:
+			return r.pause(j, r.backoff(first.pauses+1))
 		case stepHalve:
 			return r.split(j)
 		}
@@ -187,6 +194,8 @@ func (r *workRun) conclude(j *job) *job {
 func (r *workRun) settle(ctx context.Context, works []*work) (err error) {
 	for _, w := range works {
 		switch {
+		case !w.decision.final() && w.tried && r.marksTried:
+			err = r.link.ModifyMessage(goamqp.HideDeadline(ctx), w.message, nil)
 		case !w.decision.final():
 			err = Released.settle(ctx, r.link, w.message)
 		case w.decision.outcome == Rejected && w.err != nil:

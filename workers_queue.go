@@ -26,6 +26,7 @@ type work struct {
 
 	err      error // why the message is not handled, or not again
 	decision decision
+	tried    bool // a handler has seen it
 	retries  int  // so far; for a batch, its first message has the count
 	endsHalf bool // of a batch that was split
 	pauses   int  // for a retry; the lock guards it

@@ -48,6 +48,7 @@ type workSetup struct {
 	transport  *transport.Link // the same link, below go-amqp
 	tx         workCommitter   // nil without transactions
 	givesUp    bool            // a group continues after any outcome, even if the message comes back
+	marksTried bool            // a tried message returns as modified, since a router tells the sender that a released one was not delivered
 	batchWait  time.Duration
 	untilEmpty bool
 }

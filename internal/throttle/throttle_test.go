@@ -14,6 +14,8 @@ func blocked(ctx context.Context) Result {
 	return NotTaken
 }
 
+func answered() bool { return true }
+
 func returning(r Result) func(context.Context) Result {
 	return func(context.Context) Result { return r }
 }
@@ -27,17 +29,17 @@ func TestBreakerCountsFromFirstFailure(t *testing.T) {
 		"taken":     {Taken, 10 * time.Second, Patience},
 		"untried":   {Untried, 10 * time.Second, Patience},
 		"not taken": {NotTaken, 10 * time.Second, Patience - 10*time.Second},
-		"stuck":     {NotTaken, Patience, trial},
+		"stuck":     {Refused, Patience, trial},
 		"quiet":     {NotTaken, time.Minute, Patience},
 		"forgotten": {NotTaken, time.Hour, Patience},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var b Breaker[string]
-			require.False(t, b.Do(t.Context(), "q", trial, returning(tt.first)), name)
-			require.Equal(t, tt.first == NotTaken, len(b.circuits) > 0, name)
+			require.False(t, b.Do(t.Context(), "q", trial, answered, returning(tt.first)), name)
+			require.Equal(t, tt.first >= NotTaken, len(b.circuits) > 0, name)
 			time.Sleep(tt.after)
 			start := time.Now()
-			require.True(t, b.Do(t.Context(), "q", trial, blocked), name)
+			require.True(t, b.Do(t.Context(), "q", trial, answered, blocked), name)
 			require.Equal(t, tt.want, time.Since(start), name)
 		})
 	}
@@ -47,9 +49,25 @@ func TestBreakerWaitsWhileOthersAreTaken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b Breaker[string]
 		start := time.Now()
-		time.AfterFunc(20*time.Second, func() { b.Do(t.Context(), "q", 0, returning(Taken)) })
-		require.True(t, b.Do(t.Context(), "q", 0, blocked))
+		time.AfterFunc(20*time.Second, func() { b.Do(t.Context(), "q", 0, answered, returning(Taken)) })
+		require.True(t, b.Do(t.Context(), "q", 0, answered, blocked))
 		require.Equal(t, 20*time.Second+Patience, time.Since(start))
+	})
+}
+
+func TestBreakerDoesNotCountAStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var b Breaker[string]
+		start := time.Now()
+		stalled := func() bool {
+			time.Sleep(time.Until(start.Add(time.Minute)))
+			return true
+		}
+		impatient, cancel := context.WithTimeout(t.Context(), 40*time.Second)
+		defer cancel()
+		require.False(t, b.Do(impatient, "q", 0, stalled, blocked))
+		require.True(t, b.Do(t.Context(), "q", 0, stalled, blocked))
+		require.Equal(t, time.Minute+lastCall, time.Since(start))
 	})
 }
 

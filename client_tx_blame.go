@@ -1,0 +1,148 @@
+package amqpjms
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/throttle"
+)
+
+// growAfter is the number of commits after which a small destination is offered twice as much again.
+const growAfter = 100
+
+// A tightness holds what earlier transactions have shown of a destination's room. It is zero for most.
+type tightness struct {
+	blocked bool // at the last try
+	room    int  // how many bytes the outputs of several units may have together; 0 for no limit
+	commits int  // since room last changed
+}
+
+func (t tightness) patience() time.Duration {
+	if t.blocked {
+		return stillBlockedAfter
+	}
+	return blockedAfter
+}
+
+func (c *committer) setTightness(to Destination, t tightness) {
+	if t == (tightness{}) {
+		delete(c.destinations, to)
+		return
+	}
+	if c.destinations == nil || len(c.destinations) >= maxSenders {
+		c.destinations = map[Destination]tightness{}
+	}
+	c.destinations[to] = t
+}
+
+// noteCommitted notes that the routes' destinations have taken their outputs.
+func (c *committer) noteCommitted(routes []*txRoute) {
+	for _, r := range routes {
+		t := c.destinations[r.to]
+		if t.blocked, t.commits = false, t.commits+1; t.commits >= growAfter {
+			t.room, t.commits = 2*t.room, 0
+		}
+		if t.room == 0 || t.room > fullTxBytes {
+			t = tightness{}
+		}
+		c.setTightness(r.to, t)
+		c.noteRequester(r.outputs[0], throttle.Taken)
+	}
+}
+
+// blame fails the units whose outputs have failed on a route, but drops replies that nobody waits for.
+//
+// A failure after the destination has taken an output of another unit proves nothing, as uncommitted
+// messages can fill a queue. From there on the units are crowded out, which keeps their order, and later
+// transactions send less there. Other failures count against their unit only with evidence; see isFault.
+func (c *committer) blame(ctx context.Context, r *txRoute) {
+	to, tight := r.to, c.destinations[r.to]
+	var taken *txUnit // the first of which the destination took an output
+	var bytes int     // that it took
+	crowded := false
+	for i, v := range r.verdicts {
+		u, err := r.units[i], v.cause
+		switch {
+		case v.fate == fateSent:
+			taken, bytes = cmp.Or(taken, u), bytes+len(r.outputs[i].encoded)
+		case err == nil || crowded:
+		case taken != nil && taken != u:
+			crowded = true
+			if c.conn.lacksRoom(err) && (tight.room == 0 || !c.conn.isRoomBack(err)) {
+				tight.room, tight.commits = max(bytes/2, 1), 0 // half, as the last commit may still be there
+			}
+		}
+		switch {
+		case u.err != nil:
+		case crowded:
+			u.err = errCrowdedOut
+		case err == nil:
+		case r.outputs[i].reply && v.isGone(to):
+			c.dropReplies(ctx, u, to, v)
+		case !r.isFault(err):
+			u.err = errBlameless.mark(v.err(to))
+		case c.noteRequester(r.outputs[i], throttle.Refused):
+			u.err, tight.blocked = v.stuck(to).err(to), err == errBlocked
+		default:
+			u.err, tight.blocked = v.err(to), err == errBlocked
+		}
+	}
+	c.setTightness(to, tight)
+}
+
+// isFault reports whether an error shows that the destination does not take an output. It does not if it
+// rests on time alone, or if the messages of the Client's other transactions may have taken the room.
+func (r *txRoute) isFault(err error) bool {
+	k := r.lane.conn
+	return !r.unproven && !k.isRoomBack(err) && !(k.lacksRoom(err) && r.shared.Load())
+}
+
+// lacksRoom reports whether an output has failed because its destination is full.
+func (k *connection) lacksRoom(err error) bool {
+	return err == errBlocked || isCondition(err, amqp.ErrCondResourceLimitExceeded) || k.isRoomBack(err)
+}
+
+// isRoomBack reports whether an output has failed only because it had to wait for room.
+func (k *connection) isRoomBack(err error) bool {
+	var remote *amqp.Error
+	return errors.As(err, &remote) && k.detected.saysRoomIsBack(remote)
+}
+
+// onlyWaited reports whether the route's first unit has failed only because it had to wait for room.
+func (r *txRoute) onlyWaited() bool {
+	i := slices.IndexFunc(r.verdicts, func(v verdict) bool { return v.cause != nil })
+	return r.units[i] == r.units[0] && r.lane.conn.isRoomBack(r.verdicts[i].cause)
+}
+
+// failedWith reports whether the error of any output passes a test.
+func (r *txRoute) failedWith(is func(error) bool) bool {
+	return slices.ContainsFunc(r.verdicts, func(v verdict) bool { return is(v.cause) })
+}
+
+// noteDoubts marks the units with an output that a rollback may not undo.
+func (r *txRoute) noteDoubts() {
+	for i, v := range r.verdicts {
+		if v.fate == fateUnknown {
+			r.units[i].inDoubt = true
+		}
+	}
+}
+
+// dropReplies removes a unit's replies to a requester that has left.
+func (c *committer) dropReplies(ctx context.Context, u *txUnit, to Destination, v verdict) {
+	c.client.logDroppedReply(ctx, c.client.report(to, v))
+	u.outputs = slices.DeleteFunc(u.outputs, func(o output) bool { return o.reply && o.to == to })
+	if u.input != nil { // for the next transaction, if it is crowded out of this one
+		u.input.outputs = u.outputs
+	}
+}
+
+// noteRequester records the result of a reply to a temporary destination, and reports whether that is
+// stuck by the rule of [Client.Reply].
+func (c *committer) noteRequester(o output, result throttle.Result) (stuck bool) {
+	return o.reply && o.to.Kind.IsTemporary() && c.conn.requesters.Note(o.to, result)
+}

@@ -1,0 +1,251 @@
+package amqpjms
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/throttle"
+	"github.com/amqpjms/amqpjms/internal/transport"
+)
+
+const errNoSession = reason("no session of the connection became free")
+
+// A lane is the set of links of one transaction: a coordinator, and senders that no other call uses
+// meanwhile. They stay in the connection's cache for the next transaction that gets the lane's number.
+//
+// Each declare gets its discharge, because Artemis and ActiveMQ Classic keep an open transaction, and
+// the room that its messages take, until the connection ends. So the end of a context never ends an
+// exchange with the coordinator, but only the wait for it.
+type lane struct {
+	conn        *connection
+	claim       *throttle.Claim
+	coordinator *sender
+	senders     []*sender
+
+	turn sendGate        // admits one exchange with the coordinator at a time
+	id   transport.TxnID // from the declare to the discharge; it changes only in an exchange
+}
+
+// txRoom returns to how many destinations the connection has sessions for one transaction now.
+func (k *connection) txRoom() int {
+	return min(k.budget.Senders(), maxSenders) - 1 // for the coordinator
+}
+
+// A tooWideError reports a transaction that needs more sessions than the consumers leave.
+type tooWideError struct{ sessions int }
+
+func (e tooWideError) Unwrap() error { return ErrUnsupported }
+func (e tooWideError) Error() string {
+	return fmt.Sprintf("the connection has too few sessions for a transaction that needs %d: one for each destination, and one more", e.sessions)
+}
+
+// isPassingShortage reports whether a transaction of ConsumeTx has failed for sessions that other
+// consumers have. Its own session and that of the reply queue never become free.
+func (k *connection) isPassingShortage(err error) bool {
+	var wide tooWideError
+	kept := 1
+	if k.replies.current.Load() != nil {
+		kept++
+	}
+	return errors.As(err, &wide) && wide.sessions <= min(cap(k.sessions)-kept, maxSenders)
+}
+
+// claimLane waits until there are sessions for all links of a transaction.
+func (k *connection) claimLane(ctx context.Context, destinations int) (*lane, error) {
+	claim, err := k.claim(ctx, throttle.Transaction, destinations+1)
+	switch {
+	case err == throttle.ErrTooWide:
+		return nil, tooWideError{destinations + 1}
+	case err != nil:
+		return nil, err
+	}
+	return &lane{conn: k, claim: claim, coordinator: k.holdLiveSender(senderKey{lane: claim.Lane}), turn: newSendGate()}, nil
+}
+
+func (l *lane) hold(to Destination) *sender {
+	s := l.conn.holdLiveSender(senderKey{to, l.claim.Lane})
+	l.senders = append(l.senders, s)
+	return s
+}
+
+// holdLiveSender is like holdSender, but replaces a link that has ended in the cache.
+func (k *connection) holdLiveSender(key senderKey) *sender {
+	s := k.holdSender(key)
+	if !isDone(s.ready) || s.err != nil || !s.link.Ended() {
+		return s
+	}
+	k.dropSender(s)
+	k.releaseSender(s)
+	return k.holdSender(key)
+}
+
+// awaitLink waits for a link of a lane, but not for ever: blocked calls of Send, or consumers that
+// started after the claim, may have its session.
+func awaitLink(ctx context.Context, s *sender) error {
+	if isDone(s.ready) {
+		return s.err
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, answerLimit, errNoSession) // longer than a begin and an attach can take
+	defer cancel()
+	err := s.await(ctx)
+	if err != nil && context.Cause(ctx) == errNoSession {
+		return errNoSession
+	}
+	return err
+}
+
+// exchange runs f, which talks to the coordinator, to its end. If ctx ends first, the verdict is
+// fateKept before f has started, and fateUnknown after that.
+func (l *lane) exchange(ctx context.Context, f func() verdict) verdict {
+	if err := awaitLink(ctx, l.coordinator); err != nil {
+		return fateKept.because(err)
+	}
+	if err := l.turn.enter(ctx); err != nil {
+		return fateKept.because(err)
+	}
+	done := make(chan verdict, 1)
+	l.conn.spawn(&l.conn.finishing, func() {
+		defer l.turn.leave()
+		done <- f()
+	})
+	select {
+	case v := <-done:
+		return v
+	case <-ctx.Done():
+		return fateUnknown.because(ctx.Err())
+	}
+}
+
+// control sends a message to the coordinator. Without a clear answer, the next transaction gets a new link.
+func (l *lane) control(name string, message []byte) verdict {
+	defer l.conn.expectAnswer(name)()
+	v := l.coordinator.transfer(context.Background(), message)
+	if v.fate == fateUnknown {
+		l.conn.dropSender(l.coordinator)
+	}
+	return v
+}
+
+// declare starts the lane's transaction.
+func (l *lane) declare(ctx context.Context) error {
+	err := l.exchange(ctx, func() verdict {
+		v := l.control("declare", transport.Declare())
+		if l.id = l.coordinator.link.Declared(); l.id == nil && v.fate == fateSent {
+			l.conn.dropSender(l.coordinator) // which rolls back whatever is open [amqp 4.2]
+			return fateUnknown.because(errors.New("the peer's answer has no transaction id"))
+		}
+		return v
+	}).cause
+	if err == nil {
+		for _, s := range l.senders {
+			s.link.Enlist(l.id)
+		}
+		return nil
+	}
+	if isCondition(err, amqp.ErrCondNotImplemented, amqp.ErrCondNotAllowed, amqp.ErrCondUnauthorizedAccess) && !errors.As(err, new(*amqp.ConnError)) {
+		err = ErrUnsupported.mark(err)
+	}
+	return fmt.Errorf("declare: %w", err)
+}
+
+// ping returns nil when the broker has answered a new question. It has then read all that was written
+// before, and all that it wrote before has arrived. AMQP has no frame for that which brokers answer, and a
+// lane may have the last session, so ping declares a transaction that stays empty.
+func (l *lane) ping(ctx context.Context) error {
+	v := l.exchange(ctx, func() verdict {
+		v := l.control("declare", transport.Declare())
+		if id := l.coordinator.link.Declared(); id != nil {
+			return l.control("rollback", transport.Discharge(id, true))
+		}
+		return v
+	})
+	if v.fate == fateRefused { // which is an answer too
+		return nil
+	}
+	return v.cause
+}
+
+// awaitCredit waits until a commit can leave at once. If the commit itself waited, the consumer's link
+// could be lost after the last look at it. No ping is under way after that: with its rollback, ActiveMQ
+// Classic would undo the acceptances.
+func (l *lane) awaitCredit(ctx context.Context) error {
+	defer l.conn.expectAnswer("flow")()
+	if err := l.turn.enter(ctx); err != nil {
+		return err
+	}
+	defer l.turn.leave()
+	return l.coordinator.link.AwaitRoom(ctx)
+}
+
+// commit returns the verdict on the transaction's messages. With mayFailLate, a rejection proves nothing.
+func (l *lane) commit(ctx context.Context, mayFailLate bool) verdict {
+	v := l.exchange(ctx, func() verdict {
+		id := l.id
+		l.id, l.coordinator.keepsRejected = nil, mayFailLate
+		defer func() { l.coordinator.keepsRejected = false }()
+		return l.control("commit", transport.Discharge(id, false))
+	})
+	switch err := v.cause; {
+	case v.fate == fateSent:
+		return v
+	case errors.Is(err, errLinkEnded): // not wrapped, since accepted inputs rule out another try
+		return fateRolledBack.because(fmt.Errorf("commit: %v", err))
+	case v.fate == fateRefused:
+		return fateRolledBack.because(fmt.Errorf("%w: %w", errCommitRefused, err))
+	case v.fate == fateKept:
+		v.fate = fateRolledBack
+	case errors.Is(err, ErrNotAccepted):
+		v.cause = errCommitRefused.mark(err)
+	case isCondition(err, "amqp:transaction:rollback", "amqp:transaction:timeout"): // in a detach [amqp 4.2]
+		return fateRolledBack.because(fmt.Errorf("%w: %w", errCommitRefused, err))
+	case ctx.Err() == nil && !l.conn.lost() && !errors.As(err, new(*amqp.ConnError)): // the broker has closed the link
+		v.cause = errCommitRefused.mark(err)
+	}
+	return v.in("commit")
+}
+
+// release rolls back a transaction that is still open, and frees the lane. It calls ended in between.
+func (l *lane) release(ended func()) {
+	_ = l.turn.enter(context.Background()) // cannot fail
+	if l.id != nil && l.control("rollback", transport.Discharge(l.id, true)).fate != fateSent {
+		l.conn.dropSender(l.coordinator)
+	}
+	ended()
+	for _, s := range append(l.senders, l.coordinator) {
+		l.conn.releaseSender(s)
+	}
+	l.claim.Free()
+}
+
+// checkTransactions returns an error unless the peer has a coordinator.
+func (k *connection) checkTransactions(ctx context.Context) error {
+	if k.peer.lacksTransactions() || k.detected.lacksTransactions() {
+		return ErrUnsupported.because("amqpjms: RabbitMQ has no transactions over AMQP 1.0")
+	}
+	_, err := k.coordinates.get(ctx, k, func() (bool, error) {
+		l, err := k.claimLane(k.ctx, 1)
+		if err != nil {
+			return false, err
+		}
+		defer l.release(func() {})
+		err = l.coordinator.await(k.ctx)
+		if err != nil && !k.lost() && (failsForGood(err, false) || isCondition(err, amqp.ErrCondNotAllowed, amqp.ErrCondPreconditionFailed)) {
+			err = ErrUnsupported.mark(fmt.Errorf("amqpjms: the peer offers no transactions: %w", err))
+		}
+		return true, err
+	})
+	return err
+}
+
+// attachCoordinator is attachSender for the coordinator of a lane.
+func (k *connection) attachCoordinator(ctx context.Context, session *amqp.Session, s *sender) error {
+	name, done := k.transport.Coordinate()
+	defer done()
+	err := k.openSender(ctx, session, s, "", &amqp.SenderOptions{Name: name})
+	if err == nil && !s.link.Coordinates() {
+		return errors.New("its answer to the attach names no coordinator")
+	}
+	return err
+}
