@@ -27,7 +27,8 @@ type ConsumeOptions struct {
 	SkipExpired    bool
 
 	// Attempts is how often a delivery is handled before it is given up; 0 means until it succeeds.
-	// An attempt that fails while Consume is stopping does not count.
+	// An attempt that fails while Consume is stopping does not count, nor a commit that fails for
+	// reasons other than the message.
 	Attempts int
 
 	// DeadLetter is the queue for messages that are given up. The copy has no expiration or delay, and

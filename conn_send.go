@@ -13,7 +13,8 @@ import (
 // Send sends m and, unless the link is pre-settled, waits for its outcome. Unlike go-amqp's Send, it
 // returns an error unless the message is accepted: the peer's *amqp.Error, or else a *[ValueError]
 // that matches [ErrNotAccepted]. RabbitMQ 4 releases a message that no queue takes ([ErrReleased]).
-// After an *amqp.LinkError, SessionError or ConnError the message may have arrived.
+// After an *amqp.LinkError, SessionError or ConnError the message may have arrived. So may one that a
+// router answers with the outcome modified, although that error matches [ErrNotSent].
 //
 // The end of ctx harms no other call, and m can be reused when Send returns; for that, Send copies m
 // if ctx can end. The error then matches ctx.Err(), and either [ErrNotSent] or [ErrOutcomeUnknown].
