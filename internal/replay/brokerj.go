@@ -32,7 +32,7 @@ type habit struct {
 	has  func(*habits) *bool
 }
 
-// allHabits lists Broker-J's deviations with their slugs in docs/deviations.md.
+// allHabits lists Broker-J's deviations with their slugs in testdata/deviations.md.
 var allHabits = []habit{
 	{"group-buckets", func(h *habits) *bool { return &h.buckets }},
 	{"group-equality", func(h *habits) *bool { return &h.javaEquality }},
