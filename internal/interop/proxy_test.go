@@ -35,6 +35,11 @@ type proxyTaps struct{ toBroker, toClient func([]byte) }
 
 func withoutTaps() proxyTaps { return proxyTaps{} }
 
+// bandwidth returns a tap that lets through so many bytes in a second.
+func bandwidth(bytesPerSecond int) func([]byte) {
+	return func(b []byte) { time.Sleep(time.Duration(len(b)) * time.Second / time.Duration(bytesPerSecond)) }
+}
+
 // startFaultProxy runs a proxy until the test ends. It calls tap for each new connection.
 func startFaultProxy(t testing.TB, target string, tap func() proxyTaps) *faultProxy {
 	t.Helper()
