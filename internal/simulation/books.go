@@ -1,0 +1,133 @@
+package simulation
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
+)
+
+// A record is what the broker and the handlers have seen of a message. No Client writes to it.
+type record struct {
+	seen        bool // the broker has got a transfer of it
+	refused     bool // and has rejected it for a reason of its own
+	bounced     bool // or because it had to wait for room, which there is now
+	arrivals    int  // in its queue, for good
+	deadLetters int
+	left        bool             // its queue
+	outcome     protocol.Outcome // with which it left
+	returnedBy  *receiver        // the last one, or nil
+	previous    *message         // of its group in its queue
+	holder      *receiver        // that has it now, or nil
+	ahead       bool             // it was delivered to a link that did not have the earlier ones of its group
+
+	runs      int
+	failed    int
+	succeeded bool
+	doomed    bool // its handler has failed for good, or Attempts times
+
+	splitFor  []*receiver // that had it in a commit which the scheduler has rejected
+	notSentBy *call       // that has said ErrNotSent
+}
+
+func (m *message) noteFailure(err error) {
+	m.failed++
+	m.doomed = m.doomed || errors.Is(err, amqpjms.ErrPermanent) || m.to.attempts > 0 && m.failed >= m.to.attempts
+}
+
+// hasSchedule reports whether some of the messages have a schedule that fails.
+func hasSchedule(messages []*message) bool {
+	return slices.ContainsFunc(messages, func(m *message) bool { return m.scheduled })
+}
+
+// A queueRecord is what has happened to a queue at any time.
+type queueRecord struct {
+	wasShared   bool // it had several receivers at once
+	lostLink    bool // a receiver has ended with its connection
+	rolledBack  bool // a transaction has given inputs back
+	partlyTaken bool // a job that could take no more has given messages back, behind others that had returned
+	crowdedFor  map[*client]bool
+}
+
+// A jobRecord is what has been seen of a job.
+type jobRecord struct {
+	running   map[string]*message // by group
+	finished  int                 // runs of its handler, for each message of a batch
+	settled   int                 // messages that have left their queue by it
+	confirmed bool                // the broker has said that it has nothing for it
+	withheld  []withheld          // when it last said so
+	returned  bool
+	fulfilled bool // it has returned nil for its Limit
+}
+
+// withheld is a message that an earlier link of a job keeps from the present one.
+type withheld struct {
+	*entry
+	by *socket
+}
+
+// crowdedAfter is the shortest time that the manual gives a destination to take a message.
+const crowdedAfter = time.Second
+
+// noteCrowding notes the Clients for which a queue has long been full, through no fault of their own.
+func (w *world) noteCrowding(q *queue) {
+	for _, c := range w.clients {
+		since, was := q.crowdedSince[c]
+		if was && w.now()-since >= crowdedAfter {
+			q.crowdedFor[c] = true
+		}
+		if !q.isFull(c) {
+			delete(q.crowdedSince, c)
+		} else if !was {
+			q.crowdedSince[c] = w.now()
+		}
+	}
+}
+
+// wasCrowded reports whether the destination of a message has had no room for a Client.
+func (w *world) wasCrowded(m *message, c *client) bool {
+	q := w.queues[m.to.name]
+	w.noteCrowding(q)
+	return w.allows(othersTakeRoom, q.crowdedFor[c])
+}
+
+// noteDelivery notes whether the broker itself lets a message overtake one of its group.
+func (w *world) noteDelivery(r *receiver, e *entry) {
+	e.holder, r.mostHeld = r, max(r.mostHeld, len(r.unsettled))
+	for earlier := e.previous; earlier != nil && !e.ahead; earlier = earlier.previous {
+		e.ahead = !earlier.left && earlier.holder != r
+	}
+}
+
+const (
+	largestWindow = 256                     // messages that a Client holds at most by default
+	catchUpTime   = 1500 * time.Millisecond // for which a Client that stops takes returned messages
+)
+
+// noteReturn notes a message that a receiver gives back.
+func (w *world) noteReturn(r *receiver, e *entry) {
+	q, j := r.queue, r.job
+	if j != nil && w.habits.returnsBehind && len(q.ready) > 0 && q.ready[0].returnedBy != nil && q.ready[0].returnedBy != r {
+		capped := j.held > 0 || j.limit > 0 || j.grace > 0 || r.mostHeld >= largestWindow
+		slow := w.network.timeFor(q.bytes) >= catchUpTime || j.client.disturbedUntil >= j.began
+		q.partlyTaken = q.partlyTaken || capped || slow
+	}
+	e.holder, e.returnedBy = nil, r
+}
+
+// noteEmpty notes that the broker tells a job that it has nothing for it.
+func (w *world) noteEmpty(r *receiver) {
+	j := r.job
+	j.confirmed, j.withheld = true, nil
+	for e := range r.queue.entries {
+		by := e.holder
+		if by == nil {
+			by = r.queue.owners[e.group]
+		}
+		if by != nil && by != r && by.job == j {
+			j.withheld = append(j.withheld, withheld{e, by.conn.socket})
+		}
+	}
+}

@@ -1,0 +1,174 @@
+package simulation
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
+	"github.com/amqpjms/amqpjms/internal/wire"
+)
+
+// brokerPatience is how long the broker keeps a connection from which it hears nothing.
+const brokerPatience = time.Minute
+
+const closedCleanly = "it is closed"
+
+// A connection is the broker's end of a socket. It is the protocol.Handler of its frames.
+type connection struct {
+	*world
+	socket    *socket
+	protocol  *protocol.Conn
+	container string
+
+	senders      map[*protocol.Link]*sender
+	receivers    map[*protocol.Link]*receiver
+	transactions map[string]*transaction
+}
+
+func (w *world) accept(s *socket) *connection {
+	c := &connection{world: w, socket: s, senders: map[*protocol.Link]*sender{}, receivers: map[*protocol.Link]*receiver{}, transactions: map[string]*transaction{}}
+	c.protocol = protocol.NewConn(c, func(f protocol.Frame) {
+		if c.isOpen() {
+			s.down.write(f)
+		}
+	})
+	w.connections[c] = true
+	c.watchSilence()
+	return c
+}
+
+func (c *connection) isOpen() bool { return c.connections[c] }
+
+func (c *connection) watchSilence() {
+	if left := c.socket.lastHeard + brokerPatience - c.now(); left <= 0 {
+		c.end("it is silent")
+	} else if c.isOpen() {
+		c.after(left, c.watchSilence)
+	}
+}
+
+func (c *connection) beat(every time.Duration) {
+	if c.isOpen() {
+		c.protocol.Heartbeat()
+		c.after(every, func() { c.beat(every) })
+	}
+}
+
+func (c *connection) receive(f protocol.Frame) {
+	err := c.protocol.Receive(f)
+	if err != nil && !errors.Is(err, io.EOF) {
+		c.fail(workEnds, nil, "%s is dropped: %v", c.socket.name, err)
+	}
+	if err != nil {
+		c.end(closedCleanly)
+	}
+	c.serve()
+}
+
+// end lets go of all that the connection holds.
+func (c *connection) end(why string) {
+	if !c.isOpen() {
+		return
+	}
+	c.event("", "the broker lets go of %s, as %s", c.socket.name, why)
+	delete(c.connections, c)
+	c.socket.client.lostConnection = c.socket.client.lostConnection || why != closedCleanly
+	c.socket.up.sever()
+	c.socket.down.close()
+	for _, t := range c.transactions {
+		t.rollBack()
+	}
+	c.protocol.End()
+	c.serve()
+}
+
+// serve does whatever a frame or a timer has made possible.
+func (w *world) serve() {
+	for _, q := range w.queues {
+		q.regulate()
+		q.dispatch()
+	}
+}
+
+func (c *connection) Authenticate(_, _ string) bool { return true }
+func (c *connection) Begin(int) bool                { return true }
+
+func (c *connection) Open(o protocol.Open) protocol.Greeting {
+	for other := range c.connections {
+		if c.habits.uniqueIDs && other.container == o.Container {
+			return protocol.ContainerInUse()
+		}
+	}
+	c.container = o.Container
+	if every := o.IdleTimeout / 2; every > 0 {
+		c.after(every, func() { c.beat(every) })
+	}
+	return protocol.Greeting{Sessions: c.sessions, MaxFrame: uint32(c.maxFrame), IdleTimeout: brokerPatience / 2, Properties: map[string][]byte{
+		"product": wire.AppendString(nil, c.habits.product), "version": wire.AppendString(nil, c.habits.version),
+	}}
+}
+
+func (c *connection) Attach(l *protocol.Link) {
+	if l.Dynamic {
+		l.Address = fmt.Sprint("temp", c.number())
+		c.addQueue(&queuePlan{name: l.Address, kind: temporary})
+	}
+	q := c.queues[l.Address[strings.LastIndex(l.Address, "/")+1:]] // without the product's prefix
+	switch {
+	case l.Coordinator && c.habits.lacksTransactions:
+		l.Refuse(protocol.Failure("amqp:not-implemented", nil))
+	case l.Coordinator:
+		l.Accept(protocol.Answer{Mixed: c.habits.settlesMixed})
+		l.Grant(c.credit)
+	case q == nil || q.kind == missing:
+		l.Refuse(protocol.Failure("amqp:not-found", nil))
+	case q.kind == forbidden:
+		l.Refuse(protocol.Failure("amqp:unauthorized-access", nil))
+	case l.Receiver:
+		l.Accept(protocol.Answer{Mixed: c.habits.settlesMixed})
+		c.receivers[l] = q.addReceiver(c, l)
+	default:
+		l.Accept(protocol.Answer{Mixed: c.habits.settlesMixed})
+		c.senders[l] = q.addSender(c, l)
+	}
+}
+
+func (c *connection) Flow(l *protocol.Link, drain bool) {
+	if drain && (l.Credit() > 0 || !c.habits.ignoresEmptyDrain) {
+		c.receivers[l].drain()
+	}
+}
+
+func (c *connection) Transfer(l *protocol.Link, t protocol.Transfer) {
+	if l.Coordinator {
+		c.control(l, t)
+	} else {
+		c.senders[l].take(t)
+	}
+}
+
+func (c *connection) Disposition(l *protocol.Link, deliveries []uint32, s protocol.State) {
+	for _, delivery := range deliveries {
+		c.receivers[l].settle(delivery, s)
+	}
+}
+
+func (c *connection) Detach(l *protocol.Link, _ bool) {
+	switch {
+	case l.Receiver:
+		c.receivers[l].leave()
+		delete(c.receivers, l)
+	case !l.Coordinator:
+		c.senders[l].leave()
+		delete(c.senders, l)
+	case !c.habits.rollsBackLate:
+		for _, t := range c.transactions {
+			if t.coordinator == l {
+				t.rollBack()
+			}
+		}
+	}
+}

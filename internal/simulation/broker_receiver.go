@@ -1,0 +1,124 @@
+package simulation
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
+)
+
+// A receiver is the broker's end of a link on which a Client consumes.
+type receiver struct {
+	*world
+	conn      *connection
+	link      *protocol.Link
+	queue     *queue
+	job       *job // nil for the replies to a Request
+	unsettled map[uint32]*entry
+	mostHeld  int // of them
+}
+
+func (q *queue) addReceiver(c *connection, l *protocol.Link) *receiver {
+	r := &receiver{q.world, c, l, q, c.socket.client.jobs[l.Properties[jobProperty]], map[uint32]*entry{}, 0}
+	if q.receivers = append(q.receivers, r); r.job != nil {
+		q.event("", "%s attaches to %s on %s", r.job.name, q.name, c.socket.name)
+		q.wasShared = q.wasShared || len(q.receivers) > 1
+	}
+	return r
+}
+
+func (r *receiver) hasCredit() bool { return r.link.Credit() > 0 }
+
+func (r *receiver) deliver(e *entry) {
+	header := e.raw.Header
+	header.DeliveryCount = amqpjms.Some(uint32(e.returns))
+	if r.habits.countsReleases {
+		header.FirstAcquirer = amqpjms.Some(e.returns == 0)
+	}
+	d := protocol.Delivery{Message: append(header.AppendTo(nil), e.raw.Rest...)}
+	if r.habits.passesTransactionalState && e.arrival != nil {
+		d.State.Transaction = e.arrival.transaction
+	}
+	r.unsettled[r.link.Deliver(d)] = e
+	r.event(e.label, "%s is delivered to %s", e.label, r.conn.socket.name)
+	r.noteDelivery(r, e)
+}
+
+// drain sends what there is for the receiver, and uses up the rest of its credit.
+func (r *receiver) drain() {
+	asked := r.hasCredit()
+	if r.queue.dispatch(); asked && !r.hasCredit() {
+		return
+	}
+	if asked && r.job != nil {
+		r.noteEmpty(r)
+	}
+	r.link.UseUpCredit(true)
+}
+
+func (r *receiver) settle(delivery uint32, s protocol.State) {
+	e := r.unsettled[delivery]
+	if e == nil {
+		return
+	}
+	r.event(e.label, "%s settles %s as %v%s", r.conn.socket.name, e.label, s.Outcome, within(s.Transaction))
+	if s.Transaction == "" {
+		r.conclude(delivery, s)
+	} else if t := r.conn.transactions[s.Transaction]; t != nil {
+		t.retired = append(t.retired, retirement{r, delivery, s})
+	}
+}
+
+// conclude gives an outcome its effect, unless the link has given the message back.
+func (r *receiver) conclude(delivery uint32, s protocol.State) {
+	e, q := r.unsettled[delivery], r.queue
+	if e == nil {
+		return
+	}
+	delete(r.unsettled, delivery)
+	final := s.Outcome == protocol.Accepted || s.Outcome == protocol.Rejected && !r.habits.requeuesRejected
+	if final && r.job != nil {
+		r.judgeOutcome(r.job, e.message, s.Outcome)
+	}
+	switch {
+	case q.kind == direct:
+		q.passOn(e, s)
+	case final:
+		q.remove(e)
+	default:
+		r.noteReturn(r, e)
+		q.takeBack(e, s.Failed || s.Outcome == protocol.Rejected)
+	}
+}
+
+// passOn gives the sender of a direct message an outcome.
+func (q *queue) passOn(e *entry, s protocol.State) {
+	q.remove(e)
+	e.left, e.refused = true, s.Outcome == protocol.Rejected
+	e.arrival.answer(s)
+}
+
+// leave ends the link, and gives its messages back in the order of their delivery.
+func (r *receiver) leave() {
+	q := r.queue
+	q.receivers = slices.DeleteFunc(q.receivers, func(other *receiver) bool { return other == r })
+	maps.DeleteFunc(q.owners, func(_ string, owner *receiver) bool { return owner == r })
+	if r.job != nil {
+		r.event("", "%s has left %s, with %d messages unsettled", r.job.name, r.conn.socket.name, len(r.unsettled))
+		q.lostLink = q.lostLink || !r.conn.isOpen()
+	}
+	for _, delivery := range slices.Sorted(maps.Keys(r.unsettled)) {
+		r.conclude(delivery, protocol.State{Outcome: protocol.Modified, Failed: true})
+	}
+	switch {
+	case q.kind == temporary:
+		q.deleted = true
+		delete(r.queues, q.name)
+	case q.kind == direct && len(q.receivers) == 0:
+		for _, e := range q.ready {
+			q.passOn(e, protocol.State{Outcome: protocol.Released})
+		}
+		q.ready = nil
+	}
+}

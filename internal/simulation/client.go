@@ -1,0 +1,118 @@
+package simulation
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+)
+
+// A client is a program with one Client.
+type client struct {
+	*world
+	*clientPlan
+	api     *amqpjms.Client
+	dismiss func() // stops a client that stays
+
+	socket           *socket // the last one
+	dials            int
+	faults           []*fault // that are still to come
+	unreachableUntil time.Duration
+	disturbedUntil   time.Duration
+	lostConnection   bool // at any time, without a close
+
+	jobs                   map[string]*job // by name
+	callsLeft              int
+	stopping, killed, gone bool
+}
+
+func (w *world) newClient(plan *clientPlan) *client {
+	c := &client{world: w, clientPlan: plan, jobs: map[string]*job{}, callsLeft: len(plan.calls)}
+	for _, f := range w.faults {
+		if f.client == plan {
+			c.faults = append(c.faults, &f)
+		}
+	}
+	life, end := context.WithCancel(context.Background())
+	if c.dismiss = end; c.ending != stays {
+		time.AfterFunc(c.stop, end)
+	}
+	w.upset(max(c.start, c.stop))
+	time.AfterFunc(c.start, func() {
+		c.live(life)
+		c.locked(func() { c.gone = true })
+	})
+	return c
+}
+
+// disturb notes a fault that lasts for a time. Calls that overlap it may fail.
+func (c *client) disturb(d time.Duration) { c.disturbedUntil = max(c.disturbedUntil, c.now()+d) }
+
+// live connects, works until life ends, and stops.
+func (c *client) live(life context.Context) {
+	if !c.connect(life) {
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	var work sync.WaitGroup
+	for _, plan := range c.consumers {
+		work.Go(func() { c.consumeAgainAndAgain(life, ctx, plan) })
+	}
+	for _, plan := range c.calls {
+		work.Go(func() {
+			if pause(life, plan.after) == nil {
+				c.call(ctx, plan)
+			}
+			c.locked(func() { c.callsLeft-- })
+		})
+	}
+	<-life.Done()
+	c.locked(func() {
+		c.event("", "%s STOPS: it %s", c.name, c.ending)
+		if c.stopping, c.killed = true, c.ending == isKilled; c.killed {
+			c.socket.reset()
+		}
+		c.socket.up.changed.Broadcast() // see socket.Write
+	})
+	switch c.ending {
+	case cancels:
+		cancel()
+		work.Wait()
+	case isKilled:
+		cancel()
+	}
+	_ = c.api.Close(context.Background()) // its only error is that of the context
+	work.Wait()
+}
+
+// connect dials until that succeeds or life ends.
+func (c *client) connect(life context.Context) bool {
+	options := &amqpjms.ClientOptions{ClientID: c.id, DialContext: c.dial, Conn: amqp.ConnOptions{MaxSessions: c.maxSessions},
+		AssumeScheduler: true, Logger: slog.New(logTracer{client: c})}
+	if c.habits.passesOutcomes { // a router, which announces no features
+		options.Peer = amqpjms.Peer{Topics: true, TemporaryQueues: true}
+	}
+	for life.Err() == nil {
+		var err error
+		c.api, err = amqpjms.Dial(life, "amqp://127.0.0.1", options)
+		c.locked(func() { c.event("", "%s STARTS: Dial returns %v", c.name, err) })
+		if err == nil {
+			return true
+		}
+		_ = pause(life, time.Second)
+	}
+	return false
+}
+
+// pause waits for a time, unless ctx ends first.
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}

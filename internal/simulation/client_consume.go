@@ -1,0 +1,117 @@
+package simulation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+)
+
+// jobProperty is a property of an attach, by which the broker knows the call that a link belongs to.
+const jobProperty = "job"
+
+// The texts of the failures that a scenario plans.
+const planned, poisoned = "a passing failure", "poison"
+
+// A job is one call of Consume, ConsumeBatches or ConsumeTx.
+type job struct {
+	consumerPlan
+	client *client
+	name   string
+	began  time.Duration
+	jobRecord
+}
+
+// consumeAgainAndAgain runs a job with ctx, and another whenever its queue has messages, until life ends.
+func (c *client) consumeAgainAndAgain(life, ctx context.Context, plan consumerPlan) {
+	for wait, again := time.Second, true; again; wait = min(2*wait, 10*time.Second) {
+		j := &job{consumerPlan: plan, client: c, began: c.now()}
+		c.locked(func() {
+			j.name = fmt.Sprintf("%s's job %d", c.name, len(c.jobs)+1)
+			c.jobs[j.name] = j
+		})
+		err := j.consume(ctx)
+		c.locked(func() {
+			c.event("", "%s returns %v", j.name, err)
+			again = c.judgeJob(j, err)
+		})
+		for idle := true; again && idle; {
+			again = pause(life, wait) == nil
+			c.locked(func() { idle = len(c.queues[plan.from.name].entries) == 0 })
+		}
+		plan.limit *= 2 // or a long backlog would take too many jobs
+	}
+}
+
+func (j *job) consume(ctx context.Context) error {
+	api, from := j.client.api, amqpjms.Consumer{Destination: amqpjms.Queue.Named(j.from.name)}
+	options := &amqpjms.ConsumeOptions{Handlers: j.handlers, Held: j.held, Batch: j.batch, Grace: j.grace, Attempts: j.from.attempts, Limit: j.limit, UntilEmpty: j.untilEmpty,
+		Link: func(o *amqp.ReceiverOptions) { o.Properties = map[string]any{jobProperty: j.name} }}
+	if j.from.deadLetter {
+		options.DeadLetter = amqpjms.Queue.Named(deadLetters)
+	}
+	switch {
+	case j.from.transacted:
+		return api.ConsumeTx(ctx, from, options, func(ctx context.Context, tx *amqpjms.Tx, v amqpjms.View) error { return j.handle(ctx, tx, v) })
+	case j.batch > 0:
+		return api.ConsumeBatches(ctx, from, options, func(ctx context.Context, batch []amqpjms.View) error { return j.handle(ctx, nil, batch...) })
+	}
+	return api.Consume(ctx, from, options, func(ctx context.Context, v amqpjms.View) error { return j.handle(ctx, nil, v) })
+}
+
+// handle is the handler of every kind of job. tx is nil outside ConsumeTx.
+func (j *job) handle(ctx context.Context, tx *amqpjms.Tx, views ...amqpjms.View) (err error) {
+	c := j.client
+	var batch []*message
+	var takes time.Duration
+	for _, v := range views {
+		m, err := c.recognize(v)
+		if err != nil {
+			c.locked(func() { c.fail(verdictsAreTrue, nil, "%s is given a damaged message: %v", j.name, err) })
+			return err
+		}
+		batch, takes = append(batch, m), max(takes, m.takes)
+	}
+	c.locked(func() { c.judgeStart(j, batch) })
+	defer c.locked(func() { c.judgeFinish(j, batch, err) })
+	if takes < time.Second {
+		takes *= time.Duration(j.slowness)
+	}
+	if j.stubborn {
+		time.Sleep(takes)
+	} else if err := pause(ctx, takes); err != nil {
+		return err // which is not the fault of a message
+	}
+	for i := 0; i < len(batch) && err == nil; i++ {
+		err = j.work(ctx, tx, batch[i], views[i])
+	}
+	return err
+}
+
+// work does what the plan of a message says, and notes a failure against it.
+func (j *job) work(ctx context.Context, tx *amqpjms.Tx, m *message, v amqpjms.View) (err error) {
+	c := j.client
+	c.locked(func() {
+		if m.poison {
+			err = amqpjms.Permanent(errors.New(poisoned))
+		} else if m.failed < m.failures {
+			err = errors.New(planned)
+		}
+	})
+	switch {
+	case err != nil:
+	case tx != nil:
+		if err = sendIn(tx, m.outputs); err == nil && m.reply != nil {
+			err = tx.Reply(v, m.reply.build())
+		}
+	case m.reply != nil:
+		err = c.api.Reply(ctx, v, m.reply.build())
+	}
+	if err != nil {
+		c.locked(func() { m.noteFailure(err) })
+	}
+	return err
+}

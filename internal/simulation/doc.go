@@ -1,0 +1,27 @@
+// Package simulation runs Clients on random work, over a faulty network, against a broker with the habits
+// of a real product, and judges everything that they claim. It runs in the virtual time of
+// testing/synctest, and uses only the public API.
+//
+// A seed chooses the scenario. To see what fails, and then everything that happens in one seed:
+//
+//	make simulate                      # 20,000 seeds; SEEDS=500 runs fewer
+//	make simulate SEED=1234            # that seed, up to 20 times
+//	make simulate SEED=1234 TRACE=1    # with its scenario, every event and every frame
+//
+// The seed does not schedule the goroutines, so a fault may show only in some runs of it.
+//
+// Read the files in this order:
+//
+//	scenario.go   what a seed decides; scenario_choose.go and scenario_work.go decide it
+//	world.go      one run of a scenario, and the one lock that guards all of it
+//	client*.go    the programs: they call a Client, and report its results to the judge
+//	network*.go   sockets with a delay, a bandwidth and a bounded buffer, and their faults
+//	habits.go     how the products differ, and the evidence for each habit
+//	broker*.go    queues and transactions, on the frames of internal/amqptest/protocol
+//	judge*.go     the five rules
+//	exceptions.go what the judge allows because the manual says so
+//	trace.go      the events that a failure prints
+//
+// Each message has a label, such as "m7", or "m7.1" for an output of its handler. The broker notes in the
+// books what became of each label, and the judge compares that with what a Client has said.
+package simulation

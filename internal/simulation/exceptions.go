@@ -1,0 +1,42 @@
+package simulation
+
+// An exception is a sentence of the manual that allows what a rule would otherwise forbid. A test checks
+// that each stands in docs/, word for word.
+type exception string
+
+const (
+	// Rule 1.
+	emptyAfterLongWait      exception = "Without such a sign it waits 75 s, and then returns nil even if the broker still keeps messages for the old link."
+	limitCountsWhatIsKnown  exception = "`Limit` counts what the Client knows."
+	routerHasNoTransactions exception = "A router can pass a message on at once, although it is in a transaction."
+	scheduleSplitsCommit    exception = "The other outputs then arrive, some only after a restart, and the input comes back."
+
+	// Rule 2.
+	handlerSendsAgain      exception = "A handler that sends and then loses its connection runs again, and sends again"
+	scheduleRepeatsOutputs exception = "If the rejection is lost, or another process gets the input, its outputs can appear more than once."
+
+	// Rule 3.
+	transactionNeedsSessions exception = "`Transact` fails if the Client's consumers leave too few"
+	scheduleIsGivenUp        exception = "So `ConsumeTx` commits an input with such an output alone, and gives it up after one rejection."
+	othersTakeRoom           exception = "The Client cannot see the uncommitted messages of other Clients."
+	attachTimesOut           exception = "The Client waits 15 s for a session to begin, and up to 20 s for a link to attach."
+
+	// Rule 4.
+	brokerHasNoGroups     exception = "Across processes, the broker has to keep a group with one consumer"
+	lossReorders          exception = "The order of a group is the order in which the broker delivers, which [can change after a lost connection]"
+	tooManyReturned       exception = "A stop takes only the returned messages that fit the window and `Limit`, and that arrive in those 1.5 s and within `Grace`."
+	outputsFollowDelivery exception = "A group's outputs follow the order in which the broker delivers its inputs"
+
+	// Rule 5.
+	emptyNeedsAnswer exception = "The call fails if the broker sends neither an answer nor a whole message for 15 s."
+	graceOverruns    exception = "`Consume` stopped, and handlers were still running after `Grace`."
+)
+
+// allows returns applies, and notes an exception that applies.
+func (w *world) allows(e exception, applies bool) bool {
+	if applies && !w.allowed[e] {
+		w.allowed[e] = true
+		w.event("", "the manual allows this: %s", e)
+	}
+	return applies
+}

@@ -1,0 +1,121 @@
+package simulation
+
+// habits are the ways in which a product differs from the others, or from the specification. Each names
+// the test of internal/interop that shows it on the real product. "Dispatch" means that it was seen on
+// Qpid Dispatch 1.19, which those tests cannot start.
+type habits struct {
+	name             string
+	product, version string // as its open states them
+
+	// A connection with more sessions is dropped (TestOpenAtSessionLimit).
+	sessions int
+
+	// A second connection with a client id is refused (TestOpenWithClientIDInUse).
+	uniqueIDs bool
+
+	// It obeys selectors, which a Request with a ReplyTo needs (TestClientRequests).
+	selects bool
+
+	// A group stays with one consumer until its link ends (TestInterop, whose table has the groups).
+	assignsGroups bool
+
+	// A message that returns goes behind those that returned before (TestWindowKeepsOrderOfSending).
+	returnsBehind bool
+
+	// A release counts as a delivery, and first-acquirer tells a new message (TestWindowCleanRestartsLoseNothing).
+	countsReleases bool
+
+	// A rejected message comes again at once (TestClientPacesRejections).
+	requeuesRejected bool
+
+	// A drain without credit gets no answer (TestWorkers).
+	ignoresEmptyDrain bool
+
+	// A message for a queue that is gone is released, not rejected (TestSendToMissingQueue).
+	releasesUnroutable bool
+
+	// A message for a topic is rejected if one subscriber cannot take it, although another has it
+	// (TestClientReportsPartlyRefusedMessage; Dispatch).
+	rejectsPartly bool
+
+	whenFull whenFull
+
+	// It has no coordinator (TestTxUnsupported).
+	lacksTransactions bool
+
+	// A transaction outlives the link that declared it, until the connection ends
+	// (TestBrokersKeepOpenTransactionUntilConnectionEnds).
+	rollsBackLate bool
+
+	// A message takes room in its queue before its commit (TestBrokersKeepOpenTransactionUntilConnectionEnds).
+	countsUncommitted bool
+
+	// It reads a message's own schedule only after the commit. If that repeats too often it rejects the
+	// commit, although the other messages have arrived (TestTxWithScheduleThatFailsAfterCommit).
+	schedulesAfterCommit bool
+
+	// A transfer in a transaction is delivered at once, and answered with a plain accepted (Dispatch).
+	ignoresTransactionalState bool
+
+	// For some addresses it stores nothing. The sender gets the consumer's outcome, released if there is no
+	// consumer, and modified if the consumer is lost (Dispatch).
+	passesOutcomes bool
+
+	// It answers a drain without asking the queue, so no scenario uses UntilEmpty (Dispatch).
+	answersDrainsItself bool
+
+	// A delivery still has the transactional state that its sender gave it (Dispatch).
+	passesTransactionalState bool
+
+	// Every attach is answered with the sender settle mode mixed (Dispatch).
+	settlesMixed bool
+}
+
+// whenFull says how a product stops the senders of a full queue.
+type whenFull int
+
+const (
+	// They can use up the credit that they have (TestSendOnBlockedLink).
+	withholdsCredit whenFull = iota
+
+	// What is on its way is still taken (TestClientWaitsForFullQueue).
+	takesBackCredit
+
+	// A transfer gets no answer until there is room. One in a transaction is then rejected
+	// (TestClassicRejectsTransactedSendThatWaitedForRoom).
+	holdsTransfers
+
+	// (TestSendToFullAddress, TestClientReportsPartlyRefusedMessage)
+	rejects
+)
+
+func (h habits) keepsTransactions() bool { return !h.lacksTransactions && !h.ignoresTransactionalState }
+
+func artemis() habits {
+	return habits{name: "Artemis", product: "apache-activemq-artemis", sessions: 65536, whenFull: withholdsCredit,
+		uniqueIDs: true, selects: true, assignsGroups: true, ignoresEmptyDrain: true, rollsBackLate: true, countsUncommitted: true}
+}
+
+func classic() habits {
+	return habits{name: "Classic", product: "ActiveMQ", sessions: 32768, whenFull: holdsTransfers,
+		uniqueIDs: true, selects: true, assignsGroups: true, ignoresEmptyDrain: true, rollsBackLate: true, countsUncommitted: true,
+		returnsBehind: true, schedulesAfterCommit: true}
+}
+
+func brokerJ() habits {
+	return habits{name: "Broker-J", product: "Apache Qpid Broker-J Core", sessions: 256, whenFull: takesBackCredit,
+		uniqueIDs: true, selects: true, assignsGroups: true, requeuesRejected: true}
+}
+
+// rabbitMQ has quorum queues, without a limit of deliveries.
+func rabbitMQ() habits {
+	return habits{name: "RabbitMQ", product: "RabbitMQ", version: "4.2.5", sessions: 64, whenFull: rejects,
+		returnsBehind: true, countsReleases: true, releasesUnroutable: true, rejectsPartly: true, lacksTransactions: true}
+}
+
+// router has a broker behind it, which has the queues and the coordinator. It leaves off
+// passesTransactionalState and settlesMixed, which the Client cannot take yet.
+func router() habits {
+	return habits{name: "a router", product: "qpid-dispatch-router", sessions: 32768, whenFull: withholdsCredit,
+		rejectsPartly: true, ignoresTransactionalState: true, passesOutcomes: true, answersDrainsItself: true}
+}

@@ -1,0 +1,110 @@
+package simulation
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+)
+
+const (
+	// workLimit is the time from the last fault, start, stop or call until all work must have ended.
+	workLimit = 10 * time.Minute
+
+	// tidyLimit is the time after that for rolling back, and after Close for ending goroutines.
+	tidyLimit = 2 * time.Minute
+)
+
+// judgeJob checks why a job has returned, and reports whether the program may start another.
+func (w *world) judgeJob(j *job, err error) (again bool) {
+	c, ends := j.client, j.limit > 0 || j.untilEmpty
+	j.returned = true
+	switch {
+	case err == nil && ends:
+		w.judgeDone(j)
+	case c.stopping:
+	case j.from.transacted && !w.habits.keepsTransactions() && errors.Is(err, amqpjms.ErrUnsupported):
+		return false
+	case err != nil && w.allows(emptyNeedsAnswer, j.untilEmpty && strings.Contains(err.Error(), "did not say") && (c.disturbedUntil >= j.began || w.isSlow())):
+	case w.allows(graceOverruns, ends && errors.Is(err, amqpjms.ErrGraceOverrun)):
+	default:
+		w.fail(workEnds, nil, "%s has ended early, with %v", j.name, err)
+		return false
+	}
+	return !c.stopping
+}
+
+// isSlow reports whether the messages of the scenario can keep an answer waiting for attachLimit.
+func (w *world) isSlow() bool {
+	var bytes int
+	for _, m := range w.messages {
+		bytes += m.size
+	}
+	return w.network.timeFor(bytes) >= attachLimit
+}
+
+// unfinished describes some work that has not ended, and returns a message of it or nil.
+func (w *world) unfinished() (what string, _ *message) {
+	for _, c := range w.clients {
+		switch {
+		case c.gone:
+			continue
+		case c.ending != stays:
+			return c.name + " has not stopped", nil
+		case c.callsLeft > 0:
+			return fmt.Sprintf("%d calls of %s have not returned", c.callsLeft, c.name), nil
+		}
+		for _, j := range c.jobs {
+			if j.untilEmpty && !j.returned {
+				return j.name + " with UntilEmpty has not returned", nil
+			}
+		}
+	}
+	for _, m := range w.messages {
+		if q := m.to; m.arrivals > 0 && !m.left && q != nil && w.isConsumed(q) {
+			return fmt.Sprintf("%s is still in %s, among %d", m.label, q.name, len(w.queues[q.name].entries)), m
+		}
+	}
+	return "", nil
+}
+
+// judgeRest checks what the Clients keep at the broker once their work has ended.
+func (w *world) judgeRest() {
+	for c := range w.connections {
+		for id := range c.transactions {
+			w.trace.transaction = id
+			w.fail(workEnds, nil, "%s has left the transaction %s open", c.socket.name, id)
+		}
+		if n := c.protocol.IdleSessions(); n > 0 {
+			w.fail(workEnds, nil, "%s has left %d sessions without a link open", c.socket.name, n)
+		}
+		for _, r := range c.receivers {
+			if r.queue.kind != temporary && (r.job == nil || r.job.returned) {
+				w.fail(workEnds, nil, "%s still receives from %s for a call that has returned", c.socket.name, r.queue.name)
+			}
+		}
+	}
+}
+
+// judgeEnd checks the books once all Clients are closed. synctest checks that no goroutine is left.
+func (w *world) judgeEnd() {
+	for c := range w.connections {
+		w.fail(workEnds, nil, "%s is open after Close", c.socket.name)
+	}
+	for _, c := range w.clients {
+		if !c.gone {
+			w.fail(workEnds, nil, "%v after its stop, Close or a call of %s has not returned", tidyLimit, c.name)
+		}
+		for _, k := range c.calls {
+			w.judgeWhole(k)
+		}
+		for _, j := range c.jobs {
+			w.judgeLimit(j)
+		}
+	}
+	for _, m := range w.messages {
+		w.judgeOutputs(m)
+	}
+}

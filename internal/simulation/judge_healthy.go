@@ -1,0 +1,58 @@
+package simulation
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+)
+
+// judgeGivenUp checks that a message was rejected or became a dead letter by a fault of its own.
+func (w *world) judgeGivenUp(j *job, m *message) {
+	hasCause := func(o *message) bool { return o.isUnwanted() || w.wasCrowded(o, j.client) }
+	switch {
+	case m.doomed:
+	case w.allows(scheduleIsGivenUp, hasSchedule(m.outputs) && len(m.splitFor) > 0):
+	case m.to.attempts > 0 && slices.ContainsFunc(m.outputs, hasCause):
+	default:
+		w.fail(healthyIsKept, m, "%s is given up after %d failures of its handler, and the broker has refused none of its outputs", m.label, m.failed)
+	}
+}
+
+// isUnwanted reports whether the broker has refused a message, or would.
+func (m *message) isUnwanted() bool { return m.refused || m.to.kind.takesNothing() }
+
+// attachLimit is how long a Client waits for a session to begin.
+const attachLimit = 15 * time.Second
+
+// judgeFailedCall checks that a call had a reason to fail.
+func (w *world) judgeFailedCall(k *call) {
+	c := k.client
+	hasCause := func(m *message) bool {
+		return m.isUnwanted() || m.scheduled || m.bounced || m.to.kind == direct || w.wasCrowded(m, c)
+	}
+	bytes, unseen := map[*queuePlan]int{}, true // by destination
+	for _, m := range k.messages {
+		bytes[m.to], unseen = bytes[m.to]+m.size+overhead, unseen && !m.seen
+	}
+	overfills := slices.ContainsFunc(k.messages, func(m *message) bool { return m.to.limit > 0 && bytes[m.to] >= m.to.limit })
+	switch {
+	case k.expired, c.stopping, c.disturbedUntil >= k.began:
+	case slices.ContainsFunc(k.messages, hasCause):
+	case k.method == transact && (overfills || !w.habits.keepsTransactions()):
+	case w.allows(transactionNeedsSessions, k.method == transact && errors.Is(k.err, amqpjms.ErrUnsupported) && len(bytes)+1 > c.sessionsForSending()):
+	case w.allows(attachTimesOut, unseen && w.now()-k.began >= attachLimit):
+	default:
+		w.fail(healthyIsKept, k.messages[0], "%s fails without a fault: %v", k.method, k.err)
+	}
+}
+
+// sessionsForSending returns the sessions that consumers and a temporary queue leave.
+func (c *client) sessionsForSending() int {
+	sessions := c.sessions
+	if c.maxSessions > 0 {
+		sessions = min(sessions, int(c.maxSessions))
+	}
+	return sessions - len(c.consumers) - 1
+}

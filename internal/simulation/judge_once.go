@@ -1,0 +1,65 @@
+package simulation
+
+import (
+	"slices"
+
+	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
+)
+
+// judgeArrival checks a message that a queue takes for good.
+func (w *world) judgeArrival(q *queue, m *message) {
+	if q.name == deadLetters {
+		w.event(m.label, "%s is a dead letter", m.label)
+		if m.deadLetters++; m.deadLetters > 1 && m.to.transacted && !w.allows(routerHasNoTransactions, w.habits.ignoresTransactionalState) {
+			w.fail(exactlyOnce, m, "%s is a dead letter for the second time", m.label)
+		}
+		return
+	}
+	if m.arrivals++; m.group != "" && q.kind == input {
+		m.previous, q.lastOf[m.group] = q.lastOf[m.group], m
+	}
+	switch in := m.input; {
+	case m.arrivals == 1:
+	case in == nil:
+		w.fail(exactlyOnce, m, "%s has arrived twice", m.label)
+	case w.allows(handlerSendsAgain, !in.to.transacted):
+	case w.allows(routerHasNoTransactions, w.habits.ignoresTransactionalState):
+	case w.allows(scheduleRepeatsOutputs, hasSchedule(in.outputs) && len(in.splitFor) > 0 && !in.isSplitTwice()):
+	default:
+		w.fail(exactlyOnce, m, "the output %s has arrived twice", m.label)
+	}
+	w.judgeNotSent(m)
+}
+
+// isSplitTwice reports whether a job has committed an input again on the connection on which the
+// scheduler had rejected that.
+func (m *message) isSplitTwice() bool {
+	last := m.splitFor[len(m.splitFor)-1]
+	return slices.ContainsFunc(m.splitFor[:len(m.splitFor)-1], func(r *receiver) bool { return r.job == last.job && r.conn == last.conn })
+}
+
+// judgeOutcome checks an input that leaves its queue. Its outputs have arrived by then.
+func (w *world) judgeOutcome(j *job, m *message, o protocol.Outcome) {
+	m.left, m.outcome = true, o
+	j.settled++
+	givenUp := o == protocol.Rejected || m.deadLetters > 0
+	switch {
+	case !givenUp && !m.succeeded:
+		w.fail(exactlyOnce, m, "%s is accepted, but no handler has succeeded", m.label)
+	case o == protocol.Rejected && m.to.deadLetter:
+		w.fail(exactlyOnce, m, "%s is rejected, although it has a DeadLetter queue", m.label)
+	case givenUp:
+		w.judgeGivenUp(j, m)
+	case m.to.transacted:
+		w.judgeOrder(m)
+	}
+}
+
+// judgeOutputs checks at the end that an input has its outputs if it was handled, and otherwise none.
+func (w *world) judgeOutputs(m *message) {
+	handled := m.outcome == protocol.Accepted && m.deadLetters == 0
+	i := slices.IndexFunc(m.outputs, func(o *message) bool { return o.hasArrived() != handled })
+	if i >= 0 && !w.splitsTransaction(m.outputs) {
+		w.fail(exactlyOnce, m, "%s has left as %v with %d dead letters, but its output %s has arrived %d times", m.label, m.outcome, m.deadLetters, m.outputs[i].label, m.outputs[i].arrivals)
+	}
+}

@@ -1,0 +1,93 @@
+package simulation
+
+import (
+	"sync"
+	"time"
+)
+
+func (n networkPlan) timeFor(bytes int) time.Duration {
+	return time.Duration(bytes) * time.Second / time.Duration(n.bandwidth)
+}
+
+// A pipe is one direction of a connection. Its bytes wait in a buffer, leave in segments at the pace of
+// the bandwidth, and arrive after the delay.
+type pipe struct {
+	*world
+	changed *sync.Cond
+	arrive  func([]byte) // gets nil for the end of the stream
+
+	buffer       []byte
+	flying       []segment
+	stalledUntil time.Duration
+	closed       bool // the stream ends after the buffer
+	broken       bool // nothing more arrives
+}
+
+type segment struct {
+	bytes   []byte
+	arrives time.Duration
+}
+
+func (w *world) newPipe(arrive func([]byte)) *pipe {
+	p := &pipe{world: w, changed: sync.NewCond(&w.mu), arrive: arrive}
+	go w.locked(p.send)
+	go w.locked(p.carry)
+	return p
+}
+
+func (p *pipe) write(b []byte) {
+	p.buffer = append(p.buffer, b...)
+	p.changed.Broadcast()
+}
+
+func (p *pipe) close() {
+	p.closed = true
+	p.changed.Broadcast()
+}
+
+// sever loses all bytes that have not arrived.
+func (p *pipe) sever() {
+	p.broken = true
+	p.changed.Broadcast()
+}
+
+func (p *pipe) stall(d time.Duration) { p.stalledUntil = max(p.stalledUntil, p.now()+d) }
+
+// send moves the bytes of the buffer onto the wire. A segment is what leaves in a quarter of a second.
+func (p *pipe) send() {
+	for ended := false; !ended && !p.broken; {
+		if len(p.buffer) == 0 && !p.closed {
+			p.changed.Wait()
+			continue
+		}
+		n := min(len(p.buffer), p.network.bandwidth/4)
+		p.sleep(p.network.timeFor(n))
+		for p.now() < p.stalledUntil {
+			p.sleep(p.stalledUntil - p.now())
+		}
+		s := segment{arrives: p.now() + p.network.delay}
+		if ended = n == 0; !ended {
+			s.bytes, p.buffer = p.buffer[:n:n], p.buffer[n:]
+		}
+		p.flying = append(p.flying, s)
+		p.changed.Broadcast()
+	}
+}
+
+// carry hands over each segment when it is due.
+func (p *pipe) carry() {
+	for !p.broken {
+		switch {
+		case len(p.flying) == 0:
+			p.changed.Wait()
+		case p.flying[0].arrives > p.now():
+			p.sleep(p.flying[0].arrives - p.now())
+		default:
+			s := p.flying[0]
+			if p.flying = p.flying[1:]; s.bytes == nil {
+				p.sever()
+			}
+			p.arrive(s.bytes)
+		}
+	}
+}

@@ -1,0 +1,74 @@
+package simulation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+
+	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
+)
+
+// dial is the Client's DialContext. It opens no real socket.
+func (c *client) dial(context.Context, string, string) (net.Conn, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.killed || c.now() < c.unreachableUntil {
+		return nil, errors.New("connection refused")
+	}
+	c.dials++
+	c.socket = c.newSocket(c, fmt.Sprintf("%s/%d", c.name, c.dials))
+	return c.socket, nil
+}
+
+// passed counts a frame that has arrived, and lets the faults strike that have waited for it.
+func (s *socket) passed(f protocol.Frame) {
+	c := s.client
+	if len(c.faults) == 0 || s.failed || f.Name() == "" {
+		return
+	}
+	c.faults = slices.DeleteFunc(c.faults, func(next *fault) bool {
+		if s.now() < next.at || next.after != "" && next.after != f.Name() {
+			return false
+		}
+		if next.frames--; next.frames >= 0 {
+			return false
+		}
+		s.event("", "FAULT on %s after a %s: %s for %v", s.name, f.Name(), next.kind, next.lasts)
+		s.strike(next)
+		return true
+	})
+}
+
+func (s *socket) strike(f *fault) {
+	s.client.disturb(f.lasts)
+	s.upset(s.now() + f.lasts)
+	switch f.kind {
+	case stallUp:
+		s.up.stall(f.lasts)
+	case stallDown:
+		s.down.stall(f.lasts)
+	case stallBoth:
+		s.up.stall(f.lasts)
+		s.down.stall(f.lasts)
+	case cut:
+		s.client.unreachableUntil = s.now() + f.lasts
+		s.reset()
+		s.far.end("it is cut")
+	case reset:
+		s.reset()
+		s.after(f.lasts, func() { s.far.end("it has noticed the reset") })
+	case blackout: // each side finds out by its idle timeout
+		s.client.disturb(brokerPatience)
+		s.up.sever()
+		s.down.sever()
+	}
+}
+
+// reset ends the connection for the Client only.
+func (s *socket) reset() {
+	s.up.sever()
+	s.down.sever()
+	s.fail(errors.New("connection reset"))
+}

@@ -1,0 +1,188 @@
+package simulation
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// A scenario is all that a seed decides. Its times count from the start of the run.
+type scenario struct {
+	habits    habits
+	sessions  int           // that the broker allows a connection
+	maxFrame  int           // that the broker takes
+	credit    int           // that the broker grants a sender at once
+	storeTime time.Duration // from a commit to its answer
+	network   networkPlan
+	queues    []*queuePlan
+	clients   []*clientPlan
+	faults    []fault
+	messages  []*message // all of them, with their outputs
+}
+
+// A networkPlan holds for each direction of each connection.
+type networkPlan struct {
+	delay     time.Duration
+	bandwidth int // in bytes per second
+	buffer    int // bytes that a Client's socket takes before a write blocks
+}
+
+// A queueKind says what a destination does with its messages.
+type queueKind string
+
+const (
+	input     queueKind = "input"     // Clients consume it
+	direct    queueKind = "direct"    // like input, but a router stores nothing, and its consumer answers the sender
+	plain     queueKind = "plain"     // keeps every message
+	small     queueKind = "small"     // has little room, and a consumer at the broker that keeps it empty
+	topic     queueKind = "topic"     // has one subscriber
+	crowded   queueKind = "crowded"   // a topic with a second subscriber, whose queue is full
+	temporary queueKind = "temporary" // is made for a Client's replies
+
+	// These never take a message.
+	full       queueKind = "full"
+	missing    queueKind = "missing"
+	forbidden  queueKind = "forbidden"
+	unstorable queueKind = "unstorable" // in a transaction, only the commit is refused
+)
+
+func (k queueKind) takesNothing() bool {
+	return k == full || k == missing || k == forbidden || k == unstorable
+}
+
+// The plain queues of every scenario.
+const (
+	deadLetters  = "dead"
+	namedReplies = "replies"
+)
+
+// A queuePlan describes a destination.
+type queuePlan struct {
+	name  string
+	kind  queueKind
+	limit int           // in bytes; 0 for none
+	pace  time.Duration // of a small queue's consumer, for each message
+
+	// All consumers of a queue agree on these, so that the judge knows what to expect of its messages.
+	transacted bool
+	attempts   int
+	deadLetter bool
+
+	backlog []*message // is there at the start
+}
+
+// A message is the plan of one message, and the books' record of it.
+type message struct {
+	label     string
+	to        *queuePlan // nil for a reply
+	size      int        // of its body
+	group     string
+	scheduled bool // it has a schedule of Classic's that repeats too often
+
+	// These are for the handler of an input.
+	takes    time.Duration
+	failures int  // the first runs that fail
+	poison   bool // each run fails with a permanent error
+	outputs  []*message
+	reply    *message
+
+	input *message // whose handler sends this message, or nil
+	record
+}
+
+// A clientPlan is the life of one Client.
+type clientPlan struct {
+	name, id    string // id is its ClientID
+	start, stop time.Duration
+	ending      ending
+	maxSessions uint16
+	consumers   []consumerPlan
+	calls       []callPlan
+}
+
+// An ending is the way in which a Client stops.
+type ending string
+
+const (
+	stays    ending = "stays"   // until all work is done
+	closes   ending = "closes"  // by Close
+	cancels  ending = "cancels" // its contexts end, and then it closes
+	isKilled ending = "is killed"
+)
+
+// A consumerPlan is a call of Consume, ConsumeBatches or ConsumeTx. If it ends by itself, it is repeated.
+type consumerPlan struct {
+	from                         *queuePlan
+	handlers, held, batch, limit int // a batch of 0 is not ConsumeBatches
+	untilEmpty                   bool
+	grace                        time.Duration
+	slowness                     int  // multiplies the time that a message takes
+	stubborn                     bool // its handler ignores its context
+}
+
+// A method is a Client's method that sends.
+type method string
+
+const (
+	send         method = "Send"
+	sendAll      method = "SendAll"
+	transact     method = "Transact"
+	request      method = "Request"
+	namedRequest method = "Request with a ReplyTo"
+)
+
+// A callPlan is one call that sends messages.
+type callPlan struct {
+	method   method
+	after    time.Duration // the Client has connected
+	deadline time.Duration // 0 for none
+	messages []*message
+}
+
+// A fault strikes a Client's connection, with a frame in either direction.
+type fault struct {
+	kind   faultKind
+	client *clientPlan
+	at     time.Duration
+	after  string // the performative of the frame, or "" for any
+	frames int    // of that kind which pass first, from that time on
+	lasts  time.Duration
+}
+
+// A faultKind says what a fault does, and what it lasts for.
+type faultKind string
+
+const (
+	stallUp   faultKind = "stall of the uplink"
+	stallDown faultKind = "stall of the downlink"
+	stallBoth faultKind = "stall"
+	cut       faultKind = "cut"   // both sides notice it; no dial succeeds while it lasts
+	reset     faultKind = "reset" // the broker notices it when it has lasted
+	blackout  faultKind = "blackout"
+)
+
+// isConsumed reports whether the Clients can empty a queue.
+func (s *scenario) isConsumed(q *queuePlan) bool {
+	return q.kind == input && (!q.transacted || s.habits.keepsTransactions())
+}
+
+// String describes the scenario, without its messages.
+func (s *scenario) String() string {
+	var b strings.Builder
+	n := s.network
+	fmt.Fprintf(&b, "%s with %d sessions, %d messages; delay %v, %d KB/s, buffer %d KB\n", s.habits.name, s.sessions, len(s.messages), n.delay, n.bandwidth>>10, n.buffer>>10)
+	for _, q := range s.queues {
+		if q.kind == input || q.kind == direct {
+			fmt.Fprintf(&b, "queue %s: backlog %d, limit %d, transacted %t, Attempts %d, DeadLetter %t\n", q.name, len(q.backlog), q.limit, q.transacted, q.attempts, q.deadLetter)
+		} else if q.kind == small {
+			fmt.Fprintf(&b, "queue %s: limit %d, emptied by one message in %v\n", q.name, q.limit, q.pace)
+		}
+	}
+	for _, c := range s.clients {
+		fmt.Fprintf(&b, "%s starts at %v and %s (%v): ClientID %q, MaxSessions %d, %d calls that send\n", c.name, c.start, c.ending, c.stop, c.id, c.maxSessions, len(c.calls))
+		for _, p := range c.consumers {
+			fmt.Fprintf(&b, "  consumes %s: Handlers %d, Held %d, Batch %d, Limit %d, UntilEmpty %t, Grace %v\n", p.from.name, p.handlers, p.held, p.batch, p.limit, p.untilEmpty, p.grace)
+		}
+	}
+	return b.String()
+}

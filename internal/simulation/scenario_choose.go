@@ -1,0 +1,232 @@
+package simulation
+
+import (
+	"fmt"
+	"time"
+)
+
+// A load is the general shape of a scenario's work.
+type load int
+
+const (
+	light load = iota // many small messages
+	heavy             // few messages, each of which keeps the network busy for about a second
+	long              // a backlog of groups, several windows long, for replicas that come and go
+	flood             // a backlog whose handlers are quick, and send to a small queue in their transactions
+)
+
+// A chooser makes a scenario. It switches each kind of trouble on for only some of them, as one kind
+// tends to hide another.
+type chooser struct {
+	dice
+	scenario
+	load load
+
+	size     int           // of a usual message
+	takes    time.Duration // a usual handler
+	span     time.Duration // about how long the work takes
+	failing  bool          // some handlers fail
+	troubled bool          // some messages are for destinations that take nothing
+
+	inputs, healthy, broken []*queuePlan
+}
+
+func choose(seed int) *scenario {
+	c := &chooser{dice: newDice(seed)}
+	c.chooseBroker()
+	c.chooseLoad()
+	c.chooseQueues()
+	c.chooseClients()
+	c.chooseFaults()
+	return &c.scenario
+}
+
+func (c *chooser) chooseBroker() {
+	c.habits = pick(c.dice, artemis(), artemis(), classic(), classic(), classic(), brokerJ(), brokerJ(), rabbitMQ(), router())
+	if c.habits.name == artemis().name && c.oneIn(3) { // its address-full-policy FAIL
+		c.habits.whenFull = rejects
+	}
+	c.sessions, c.credit = c.habits.sessions, pick(c.dice, 10, 1000)
+	c.maxFrame = pick(c.dice, 1<<10, 128<<10, 128<<10)
+	if c.oneIn(6) {
+		c.sessions = c.fewSessions()
+	}
+	c.storeTime = pick(c.dice, 0, c.during(time.Millisecond, 50*time.Millisecond))
+}
+
+// fewSessions is enough for two consumers, a temporary queue, and a transaction of a handler.
+func (c *chooser) fewSessions() int { return c.between(8, 16) }
+
+func (c *chooser) chooseLoad() {
+	c.network = networkPlan{c.during(100*time.Microsecond, 150*time.Millisecond), c.between(256<<10, 100<<20), c.between(8<<10, 256<<10)}
+	c.size, c.takes = c.between(16, 2000), c.during(100*time.Microsecond, 300*time.Millisecond)
+	c.failing, c.troubled = c.oneIn(2), c.oneIn(3)
+	switch n := c.IntN(100); {
+	case n < 30:
+		c.load = heavy
+	case n < 38:
+		c.load = long
+	case n < 48 && c.habits.keepsTransactions():
+		c.load = flood
+	}
+	switch c.load {
+	case flood:
+		c.takes = c.during(100*time.Microsecond, 3*time.Millisecond)
+	case heavy:
+		c.network.bandwidth = c.between(8<<10, 24<<10)
+		if c.oneIn(100) {
+			c.network.bandwidth = 512 << 10
+		}
+		c.maxFrame = max(c.maxFrame, c.network.bandwidth/2)
+		c.network.buffer, c.size = c.network.bandwidth/c.between(1, 4), c.network.bandwidth*c.between(4, 20)/10
+	case long:
+		c.size, c.takes, c.failing, c.troubled = 16, c.during(time.Millisecond, 30*time.Millisecond), false, false
+		c.network.delay = min(c.network.delay, 10*time.Millisecond)
+	}
+}
+
+func (c *chooser) queue(name string, kind queueKind) *queuePlan {
+	q := &queuePlan{name: name, kind: kind}
+	c.queues = append(c.queues, q)
+	return q
+}
+
+func (c *chooser) chooseQueues() {
+	c.queue(deadLetters, plain)
+	c.queue(namedReplies, plain)
+	for i := range pick(c.dice, 1, 1, 2, 3, 8) {
+		c.healthy = append(c.healthy, c.queue(fmt.Sprint("out", i), plain))
+	}
+	if c.load == flood || c.load != long && c.oneIn(3) {
+		q := c.healthy[0]
+		q.kind, q.limit, q.pace = small, c.room(), c.during(time.Millisecond, 100*time.Millisecond)
+	}
+	if c.oneIn(3) {
+		c.healthy = append(c.healthy, c.queue("news", topic))
+	}
+	for _, kind := range []queueKind{full, missing, forbidden, unstorable} {
+		c.broken = append(c.broken, c.queue(string(kind), kind))
+	}
+	if c.habits.rejectsPartly {
+		c.broken = append(c.broken, c.queue("crowded", crowded))
+	}
+	c.chooseInput("in0")
+	if c.load == light && c.oneIn(3) {
+		c.chooseInput("in1")
+	}
+}
+
+// room returns the limit of a small queue, which the outputs of one input do not reach by themselves.
+func (c *chooser) room() int { return (2*c.size + overhead) * mostOutputs * c.between(1, 3) }
+
+func (c *chooser) chooseInput(name string) {
+	q := c.queue(name, input)
+	c.inputs = append(c.inputs, q)
+	q.attempts, q.deadLetter = pick(c.dice, 0, 0, 1, 2, 5), c.habits.requeuesRejected || !c.oneIn(3)
+	if c.habits.passesOutcomes && c.oneIn(2) {
+		q.kind, c.failing = direct, true
+		c.span += 8*c.takes + time.Second
+		return
+	}
+	q.transacted = c.oneIn(2) && (c.habits.keepsTransactions() || c.oneIn(3))
+	n, groups := c.between(2, 60), pick(c.dice, 0, 1, 3, 10)
+	switch c.load {
+	case heavy:
+		n = c.between(3, 16)
+	case flood:
+		n, q.transacted = c.between(40, 120), true
+	case long:
+		n, groups, q.transacted = c.between(300, 700), c.between(4, 20), false
+	}
+	for range n {
+		m := c.message(q)
+		if groups > 0 && (c.load == long || !c.oneIn(8)) {
+			m.group = fmt.Sprint("g", c.IntN(groups))
+		}
+		q.backlog = append(q.backlog, m)
+	}
+	if c.load == light && c.oneIn(8) && c.isConsumed(q) {
+		q.limit = c.room()
+	}
+	each := c.takes/2 + c.network.delay + 2*c.network.timeFor(c.size)
+	c.span += time.Duration(n) * each
+}
+
+// chooseClients makes services, each of which is a Client and those that replace it. The last Client of
+// the first service consumes every queue, so that all work can end.
+func (c *chooser) chooseClients() {
+	c.span += 20 * c.network.delay
+	services := pick(c.dice, 1, 1, 2, 2, 3)
+	for service := range services {
+		var start time.Duration
+		if service > 0 && c.oneIn(2) {
+			start = c.within(c.span)
+		}
+		id := pick(c.dice, "", "", "", fmt.Sprint("service", service))
+		lives := pick(c.dice, 1, 1, 2, 3)
+		if c.load == long {
+			lives = c.between(2, 4)
+		}
+		for life := range lives {
+			p := &clientPlan{name: fmt.Sprintf("%c%d", 'A'+service, life+1), id: id, start: start, ending: stays}
+			if life < lives-1 || service > 0 && c.oneIn(2) {
+				p.stop, p.ending = start+c.within(c.span), pick(c.dice, closes, closes, cancels, cancels, isKilled)
+				start = p.stop + pick(c.dice, 0, c.within(c.span/2), c.within(3*time.Second))
+			}
+			if c.oneIn(5) {
+				p.maxSessions = uint16(c.fewSessions())
+			}
+			for _, q := range c.inputs {
+				if service == 0 || !c.oneIn(3) {
+					p.consumers = append(p.consumers, c.consumer(q))
+				}
+			}
+			if c.load != long {
+				c.chooseCalls(p)
+			}
+			c.clients = append(c.clients, p)
+		}
+	}
+}
+
+func (c *chooser) consumer(q *queuePlan) consumerPlan {
+	p := consumerPlan{from: q, handlers: pick(c.dice, 1, 2, 4, 8), slowness: pick(c.dice, 1, 1, 1, 10), stubborn: c.oneIn(4)}
+	if c.load == long {
+		return p
+	}
+	if !q.transacted && c.oneIn(3) {
+		p.batch = c.between(2, 20)
+	}
+	if c.oneIn(4) {
+		p.held = max(p.handlers, p.batch) * c.between(1, 8)
+	}
+	if c.oneIn(8) {
+		p.limit = c.between(1, 30)
+	}
+	if c.oneIn(6) {
+		p.grace = c.during(10*time.Millisecond, 5*time.Second)
+	}
+	p.untilEmpty = !c.habits.answersDrainsItself && c.oneIn(3)
+	return p
+}
+
+func (c *chooser) chooseFaults() {
+	if c.load == long && !c.oneIn(3) {
+		return
+	}
+	for range pick(c.dice, 0, 1, 1, 2, 3, 6) {
+		f := fault{client: pick(c.dice, c.clients...), frames: c.between(1, 40) - 1}
+		if f.at = f.client.start + c.within(c.within(c.span)); c.oneIn(2) {
+			f.after, f.frames = pick(c.dice, "attach", "flow", "flow", "transfer", "disposition", "disposition", "end"), c.IntN(3)
+		}
+		switch f.kind = pick(c.dice, stallUp, stallUp, stallDown, stallBoth, cut, cut, reset, reset, reset, blackout); f.kind {
+		case cut:
+			f.lasts = pick(c.dice, 0, c.within(10*time.Second))
+		case reset:
+			f.lasts = c.within(brokerPatience)
+		case stallUp, stallDown, stallBoth:
+			f.lasts = c.during(time.Second, 50*time.Second)
+		}
+		c.faults = append(c.faults, f)
+	}
+}

@@ -1,0 +1,6 @@
+//go:build race
+
+package simulation
+
+// quickSeeds is the number of seeds in make race.
+const quickSeeds = 40
