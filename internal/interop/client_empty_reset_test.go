@@ -32,10 +32,11 @@ func (c *client) serviceResetAt(t *testing.T, mark string) service {
 	return s
 }
 
-// The Client never sees the messages that the broker has sent to its lost link.
+// The Client never sees the messages that the broker has sent to its lost link. So it cannot tell that
+// they have come back, and waits as long as it may.
 func TestUntilEmptyAfterResetWithCreditOut(t *testing.T) {
 	t.Parallel()
-	on(t, func(t *testing.T, s *site) {
+	onAllAtOnce(t, func(t *testing.T, s *site) {
 		const only = "the only message"
 		c, other, q := s.serviceResetAt(t, only), s.service(t), s.node(t, "queue")
 		other.sendTexts(t, q, only)

@@ -208,12 +208,26 @@ func TestTxCutAfterEachFrame(t *testing.T) {
 					arm()
 					return c.Transact(patiently(t), sendingTo(text, a, b))
 				})
+				// If a cut leaves no message to come back, UntilEmpty waits for over a minute. So the call is
+				// stopped a while after its commit has shown on a third queue.
+				done := s.node(t, "done")
+				commits := other.mailbox(t, done.consumer())
 				eachFrame("ConsumeTx", func(c service, text string, arm func()) error {
 					other.sendTexts(t, in, text)
-					require.NoError(t, c.ConsumeTx(patiently(t), in.consumer(), &amqpjms.ConsumeOptions{UntilEmpty: true}, func(_ context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
-						arm()
-						return sendingTo(textIn(v), a, b)(tx)
-					}))
+					ctx, stop := context.WithCancel(patiently(t))
+					defer stop()
+					ended := make(chan error, 1)
+					go func() {
+						ended <- c.ConsumeTx(ctx, in.consumer(), &amqpjms.ConsumeOptions{UntilEmpty: true}, func(_ context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+							arm()
+							return sendingTo(textIn(v), a, b, done)(tx)
+						})
+					}()
+					commits.expect(t, text)
+					time.AfterFunc(2*time.Second, stop)
+					if err := <-ended; err != nil {
+						require.ErrorIs(t, err, context.Canceled)
+					}
 					return nil
 				})
 				got := other.takeTexts(t, a)

@@ -5,6 +5,7 @@ package interop
 import (
 	"context"
 	"crypto/rand"
+	"sync"
 	"testing"
 
 	"github.com/Azure/go-amqp"
@@ -91,6 +92,15 @@ func on(t *testing.T, test func(t *testing.T, s *site), brokers ...broker) {
 			test(t, b.site(t))
 		})
 	}
+}
+
+// onAllAtOnce is like on, for a test that mostly waits. Its runs together count as one parallel test.
+func onAllAtOnce(t *testing.T, test func(t *testing.T, s *site), brokers ...broker) {
+	var running sync.WaitGroup
+	for _, b := range brokers {
+		running.Go(func() { t.Run(b.name, func(t *testing.T) { test(t, b.site(t)) }) })
+	}
+	running.Wait()
 }
 
 // onQueues is like on, for a queue of each installed broker and a quorum queue.
