@@ -112,7 +112,7 @@ var known = map[string]byBroker{
 	"selector on a binary as JMSMessageID: Go to JMS":     spelled("BINARY", "CAFE", byBroker{"BJ": unknown, "ART": unknown}),
 	"selector on a binary as JMSCorrelationID: Go to JMS": spelled("BINARY", "CAFE", byBroker{"AMQ": withoutID, "BJ": unknown, "ART": unknown}),
 
-	// Differences in selectors, by slugs of docs/deviations.md.
+	// Differences in selectors, by slugs of testdata/deviations.md.
 	"25 selectors: JMS gets what Selector matches":                  refusedUnsent(nil),
 	"selector, not-binds-tighter: JMS gets what Selector matches":   refusedUnsent(byBroker{"AMQ": notBindsTighter, "ART": notBindsTighter}),
 	"selector, division: JMS gets what Selector matches":            refusedUnsent(byBroker{"AMQ": divides, "BJ": divides, "ART": divides}),

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// The slugs in docs/deviations.md of the ways in which Broker-J differs from the reference queue.
+// The slugs in testdata/deviations.md of the ways in which Broker-J differs from the reference queue.
 const (
 	groupOvertaken  = "group-overtaken"
 	groupRemoval    = "group-removal"

@@ -47,7 +47,7 @@ func TestReferenceQueue(t *testing.T) {
 }
 
 func TestReferenceQueueDeviationsAreShownAndDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/deviations.md")
+	page, err := os.ReadFile("../../testdata/deviations.md")
 	require.NoError(t, err)
 	var shown []string
 	for _, s := range writtenQueueScenarios(t) {
@@ -55,7 +55,7 @@ func TestReferenceQueueDeviationsAreShownAndDocumented(t *testing.T) {
 	}
 	for _, slug := range queueDeviations() {
 		require.Contains(t, shown, slug, "deviations of the written scenarios")
-		require.True(t, bytes.Contains(page, []byte(slug+" | ")), "docs/deviations.md has no row for %s", slug)
+		require.True(t, bytes.Contains(page, []byte(slug+" | ")), "testdata/deviations.md has no row for %s", slug)
 	}
 }
 
