@@ -1,0 +1,160 @@
+package clienttest
+
+import (
+	"bytes"
+	"context"
+	"net"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
+	"github.com/stretchr/testify/require"
+)
+
+// A stallingConn holds up the first write that contains a text, and so all that follow it.
+type stallingConn struct {
+	net.Conn
+	at      string
+	lasts   time.Duration
+	stalled *atomic.Bool
+}
+
+func (c stallingConn) Write(b []byte) (int, error) {
+	if bytes.Contains(b, []byte(c.at)) && !c.stalled.Swap(true) {
+		time.Sleep(c.lasts)
+	}
+	return c.Conn.Write(b)
+}
+
+func (g *rig) dialStalling(at string, lasts time.Duration) {
+	stalled := new(atomic.Bool)
+	g.options.Conn.WriteTimeout = -1
+	g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
+		return stallingConn{g.broker.Dial(), at, lasts, stalled}, nil
+	}
+	g.dial()
+}
+
+func TestConsumeTxDoesNotCountAStall(t *testing.T) {
+	withTxRigs(t, map[string]string{"at the attach": "out", "at the transfer": "healthy"}, func(t *testing.T, g *rig, at string) {
+		g.dialStalling(at, 40*time.Second)
+		g.publish("q", "healthy")
+		require.NoError(t, <-g.consumeTx(deadAfter(1), relay))
+		require.Equal(t, []string{"healthy"}, g.queued("out"))
+		require.Empty(t, g.queued("dead"))
+	})
+}
+
+func TestReplyDoesNotCountAStall(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dialStalling("answer", 35*time.Second)
+		require.NoError(t, g.Reply(t.Context(), viewAsReceived(requestFrom("requester")), amqpjms.NewText("answer")))
+		require.Equal(t, []string{"answer"}, g.queued("requester"))
+	})
+}
+
+func TestConsumeTxDoesNotCountRoomThatAnotherTransactionTakes(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		start := time.Now()
+		g.answer("bad", amqptest.Answer{Blocked: true})
+		g.broker.Outcome = func(to string, m []byte) []byte {
+			if to == "out" && bytes.HasSuffix(m, []byte("healthy")) && time.Since(start) < blockedFor {
+				return amqptest.RejectedWith("amqp:resource-limit-exceeded")
+			}
+			return amqptest.Accepted()
+		}
+		g.dial()
+		inBackground(func() error { return g.transact(sending("in the way", "out", "bad")) })
+		g.publish("q", "healthy")
+		require.NoError(t, <-g.consumeTx(deadAfter(1), relay))
+		require.Equal(t, []string{"healthy"}, g.queued("out"))
+		require.Empty(t, g.queued("dead"))
+	})
+}
+
+// blockedFor is how long a destination may take nothing, as the manual states it.
+const blockedFor = 5 * time.Second
+
+func TestTransactFailsForABlockedQueueInTheStatedTime(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		g.answer("bad", amqptest.Answer{Blocked: true})
+		g.dial()
+		start := time.Now()
+		require.ErrorContains(t, g.transact(sending("x", "bad")), "takes no messages")
+		require.Equal(t, blockedFor, time.Since(start))
+	})
+}
+
+func TestConsumeTxWaitsForTheSessionsOfOtherConsumers(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		g.broker.Sessions = 4
+		g.dial()
+		inBackground(func() error {
+			return g.Consume(g.within(time.Minute), fromQueue("other"), nil, func(context.Context, amqpjms.View) error { return nil })
+		})
+		g.publish("q", "wide!")
+		require.NoError(t, <-g.consumeTx(deadAfter(1), relay))
+		require.Equal(t, []string{"wide!"}, g.queued("bad"))
+		require.Empty(t, g.queued("dead"))
+	})
+}
+
+func TestRequestsLeaveSessionsForConsumeTx(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		g.broker.Sessions = 16
+		g.dial()
+		g.consumeTx(deadAfter(1), relay)
+		for _, text := range numbered("", 20) {
+			request := amqpjms.NewText(text)
+			request.ReplyTo = amqpjms.Queue.Named("replies")
+			inBackground(func() error { _, err := g.Request(g.within(time.Minute), toQueue("q"), request); return err })
+		}
+		require.Len(t, g.queued("out"), 12, "the others wait, and leave the sessions of a transaction and a sender")
+	})
+}
+
+func classicRejection(description string) []byte {
+	return protocol.State{Outcome: protocol.Rejected, Condition: "failed", Description: description}.Encode()
+}
+
+func TestTransactTriesAgainWhenClassicHasRoom(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		var waited atomic.Bool
+		g.broker.Product, g.broker.Outcome = "ActiveMQ", func(to string, _ []byte) []byte {
+			if to == "queue://out" && !waited.Swap(true) {
+				return classicRejection("Send transaction completed while waiting for space")
+			}
+			return amqptest.Accepted()
+		}
+		g.dial()
+		require.NoError(t, g.transact(sending("x", "out")))
+		require.Equal(t, []string{"x"}, g.queued("queue://out"))
+	})
+}
+
+func TestCommitThatClassicRejectsMayBeStored(t *testing.T) {
+	type row struct {
+		property, description string
+		fate                  error
+	}
+	withTxRigs(t, map[string]row{
+		"before the store": {"plain", "COMMIT FAILED: Transaction rolled back", amqpjms.ErrNotSent},
+		"in the store":     {"plain", "STORE COMMIT FAILED: Transaction rolled back", amqpjms.ErrOutcomeUnknown},
+		"with a schedule":  {"AMQ_SCHEDULED_PERIOD", "in other words", amqpjms.ErrOutcomeUnknown},
+	}, func(t *testing.T, g *rig, row row) {
+		g.broker.Product, g.options.AssumeScheduler = "ActiveMQ", true
+		g.broker.Commit = func([][]byte) []byte { return classicRejection(row.description) }
+		g.dial()
+		err := g.transact(func(tx *amqpjms.Tx) error {
+			m := amqpjms.NewText("x")
+			m.Properties = []amqpjms.Entry{{Name: row.property, Value: 60_000}}
+			_, err := tx.Send(toQueue("out"), m)
+			return err
+		})
+		requireFate(t, err, row.fate)
+		require.ErrorIs(t, err, amqpjms.ErrNotAccepted)
+	})
+}
