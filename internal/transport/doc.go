@@ -8,7 +8,8 @@
 // user's build can pick a newer version. A caller whose next step must follow a frame waits until the Conn
 // has seen it: in [Link.AwaitDelivery] for a message, and in [Link.AwaitOutcome] for an outcome.
 //
-// These are all the changes to frames. goamqp_test.go shows on plain go-amqp that each is still needed.
+// These are all the changes to frames. goamqp_test.go shows on plain go-amqp that each is still needed,
+// except for the tickets of large messages and [Link.Accept], which are there for speed.
 //
 // In both directions:
 //   - A message travels through go-amqp in an envelope, as go-amqp decodes every message, and closes
