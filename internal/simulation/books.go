@@ -2,44 +2,41 @@ package simulation
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
 )
 
-// A record is what the broker and the handlers have seen of a message. No Client writes to it.
+// A record is what the broker and the handlers have seen of a message.
 type record struct {
+	// Its way to its queue.
 	seen        bool // the broker has got a transfer of it
-	refused     bool // and has rejected it for a reason of its own
-	bounced     bool // or because it had to wait for room, which there is now
-	arrivals    int  // in its queue, for good
-	deadLetters int
-	left        bool             // its queue
-	outcome     protocol.Outcome // with which it left
-	returnedBy  *receiver        // the last one, or nil
-	previous    *message         // of its group in its queue
-	holder      *receiver        // that has it now, or nil
-	ahead       bool             // it was delivered to a link that did not have the earlier ones of its group
+	refused     bool // the broker has rejected it for a reason of its own
+	bounced     bool // the broker has rejected it only because it had waited for room
+	arrivals    int  // how often its queue has taken it for good
+	deadLetters int  // how often the dead-letter queue has
 
-	runs      int
-	failed    int
-	succeeded bool
-	doomed    bool // its handler has failed for good, or Attempts times
+	// Its time in the queue.
+	previous   *message         // the one before it in its group
+	holder     *receiver        // the one that has it now, or nil
+	returnedBy *receiver        // the last one that gave it back, or nil
+	ahead      bool             // it went to a receiver that lacked an earlier one of its group
+	splitFor   []*receiver      // those that had it in a commit which the scheduler then rejected
+	left       bool             // it is no longer in the queue
+	outcome    protocol.Outcome // the one with which it has left
 
-	splitFor  []*receiver // that had it in a commit which the scheduler has rejected
-	notSentBy *call       // that has said ErrNotSent
+	// Its handlers.
+	runs, failed int
+	succeeded    bool
+	doomed       bool // they have failed for good, or Attempts times
+
+	notSentBy *call // the one that has returned ErrNotSent for it, or nil
 }
 
 func (m *message) noteFailure(err error) {
 	m.failed++
 	m.doomed = m.doomed || errors.Is(err, amqpjms.ErrPermanent) || m.to.attempts > 0 && m.failed >= m.to.attempts
-}
-
-// hasSchedule reports whether some of the messages have a schedule that fails.
-func hasSchedule(messages []*message) bool {
-	return slices.ContainsFunc(messages, func(m *message) bool { return m.scheduled })
 }
 
 // A queueRecord is what has happened to a queue at any time.

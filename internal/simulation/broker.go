@@ -14,6 +14,7 @@ import (
 // brokerPatience is how long the broker keeps a connection from which it hears nothing.
 const brokerPatience = time.Minute
 
+// closedCleanly is the reason for the end of a connection that was not lost.
 const closedCleanly = "it is closed"
 
 // A connection is the broker's end of a socket. It is the protocol.Handler of its frames.

@@ -18,10 +18,15 @@
 //	network*.go   sockets with a delay, a bandwidth and a bounded buffer, and their faults
 //	habits.go     how the products differ, and the evidence for each habit
 //	broker*.go    queues and transactions, on the frames of internal/amqptest/protocol
-//	judge*.go     the five rules
+//	books.go      what has happened to each message, queue and call of Consume
+//	judge*.go     the five rules, which judge.go lists
 //	exceptions.go what the judge allows because the manual says so
 //	trace.go      the events that a failure prints
 //
 // Each message has a label, such as "m7", or "m7.1" for an output of its handler. The broker notes in the
-// books what became of each label, and the judge compares that with what a Client has said.
+// books what became of each label, and the judge compares that with what a Client has said. In a trace,
+// "A2" is the Client that replaces "A1", "A2/3" is its third connection, and a job is a call of Consume.
+//
+// There is one broker, which never crashes. No scenario has subscriptions, browsers, pre-settled messages,
+// delays, expiry, or a link that the broker closes; internal/clienttest has scripted tests for those.
 package simulation

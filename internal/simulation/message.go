@@ -3,6 +3,7 @@ package simulation
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/amqpjms/amqpjms"
 )
@@ -30,6 +31,11 @@ func (m *message) build() *amqpjms.Message {
 		built.Properties = append(built.Properties, amqpjms.Entry{Name: "AMQ_SCHEDULED_PERIOD", Value: int64(60000)}, amqpjms.Entry{Name: "AMQ_SCHEDULED_REPEAT", Value: int32(2000)})
 	}
 	return built
+}
+
+// hasSchedule reports whether some of the messages have a schedule that fails.
+func hasSchedule(messages []*message) bool {
+	return slices.ContainsFunc(messages, func(m *message) bool { return m.scheduled })
 }
 
 // recognize returns the plan of a received message. It needs no lock.
