@@ -37,8 +37,8 @@ func (r *receiver) deliver(e *entry) {
 		header.FirstAcquirer = amqpjms.Some(e.returns == 0)
 	}
 	d := protocol.Delivery{Message: append(header.AppendTo(nil), e.raw.Rest...)}
-	if r.habits.passesTransactionalState && e.arrival != nil {
-		d.State.Transaction = e.arrival.transaction
+	if r.habits.passesTransactionalState && e.arrival == nil {
+		d.State.Transaction = "tx0" // in which the backlog was sent
 	}
 	r.unsettled[r.link.Deliver(d)] = e
 	r.event(e.label, "%s is delivered to %s", e.label, r.conn.socket.name)
