@@ -29,7 +29,6 @@ const (
 
 	// Rule 5.
 	emptyNeedsAnswer exception = "The call fails if the broker sends neither an answer nor a whole message for 15 s."
-	graceOverruns    exception = "`Consume` stopped, and handlers were still running after `Grace`."
 )
 
 // allows returns applies, and notes an exception that applies.

@@ -28,7 +28,6 @@ func (w *world) judgeJob(j *job, err error) (again bool) {
 	case j.from.transacted && !w.habits.keepsTransactions() && errors.Is(err, amqpjms.ErrUnsupported):
 		return false
 	case err != nil && w.allows(emptyNeedsAnswer, j.untilEmpty && strings.Contains(err.Error(), "did not say") && (c.disturbedUntil >= j.began || w.isSlow())):
-	case w.allows(graceOverruns, ends && errors.Is(err, amqpjms.ErrGraceOverrun)):
 	default:
 		w.fail(workEnds, nil, "%s has ended early, with %v", j.name, err)
 		return false

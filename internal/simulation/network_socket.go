@@ -107,9 +107,6 @@ func (s *socket) Write(b []byte) (n int, _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	last := bytes.HasSuffix(b, []byte(closeFrame))
-	if last {
-		defer s.fail(io.EOF)
-	}
 	for n < len(b) {
 		room := len(b) - n
 		if !last && !s.client.stopping {
@@ -126,6 +123,10 @@ func (s *socket) Write(b []byte) (n int, _ error) {
 		default:
 			s.up.changed.Wait()
 		}
+	}
+	if last { // with an error, since the Client may no longer read
+		s.fail(io.EOF)
+		return n, io.EOF
 	}
 	return n, nil
 }
