@@ -36,7 +36,9 @@ func (q *Queue) Attach(link amqpjms.Link) (*Consumer, error) {
 			return selector.Matches(reader.ViewRaw(q.parse(e.message), time.UnixMilli(e.arrived)))
 		}
 	}
-	if link.Distribution == "copy" {
+	// Subscribers ask for copies too, so Link.Consumer decides who browses. It reads only receivers.
+	link.Receiver = true
+	if asked, _ := link.Consumer(amqpjms.Peer{}, ""); asked.Browse {
 		c.browsed.message = &message{} // its zero Ref is the start of the queue
 	} else {
 		c.member = q.groups.Open(c.selects)

@@ -19,6 +19,10 @@ type Options struct {
 	// Groups needs a Header, such as [amqpjms.GroupIDHeader]. Shared alone gives no groups.
 	Groups amqpjms.GroupArguments
 
+	// Ungrouped lets messages without a group go to any consumer. Otherwise shared groups treat
+	// them as one group, which one consumer holds at a time.
+	Ungrouped bool
+
 	Priorities   bool                 // a higher JMSPriority goes first
 	LastValueKey string               // a message replaces the one with the same value of this property
 	NodeDefault  amqpjms.DeliveryMode // of messages that do not say whether they are durable
@@ -67,7 +71,7 @@ func inQueueOrder(a, b entry) int { return cmp.Compare(a.place, b.place) }
 // New returns an empty queue.
 func New(o Options) *Queue {
 	q := &Queue{options: o, latest: map[amqpjms.GroupKey]*message{}}
-	order := amqpjms.GroupOptions[entry]{Compare: inQueueOrder, DefaultGroup: o.Groups.DefaultGroup}
+	order := amqpjms.GroupOptions[entry]{Compare: inQueueOrder, DefaultGroup: o.Groups.DefaultGroup, Ungrouped: o.Ungrouped}
 	if o.Groups.Shared && o.Groups.Header != "" {
 		q.groups = amqpjms.NewShared(order)
 	} else {

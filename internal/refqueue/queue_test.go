@@ -213,6 +213,36 @@ func TestBrowserResumesWhileTheQueueChanges(t *testing.T) {
 	b.gets(browser, "")
 }
 
+// JMS clients attach a durable subscription with the distribution mode of a browser.
+func TestSubscriberThatAsksForCopiesConsumes(t *testing.T) {
+	for name, link := range map[string]amqpjms.Link{
+		"durable":       {Durable: 2, Distribution: "copy"},
+		"never expires": {Expiry: "never", Distribution: "copy"},
+		"topic":         {Receiver: true, Address: "news", Capabilities: []string{"topic"}, Distribution: "copy"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBroker(t, assigned, sent{body: "a"})
+			c := b.attach(link)
+			b.gets(c, "a/1")
+			require.True(t, c.Settle(b.refs["a"], amqpjms.Accepted))
+			b.gets(b.attach(link), "")
+			b.isEmpty()
+		})
+	}
+}
+
+func TestUngroupedMessagesGoToAnyConsumer(t *testing.T) {
+	for ungrouped, want := range map[bool]string{false: "", true: "c/1"} {
+		b, o := newBroker(t, shared), allFeatures(shared)
+		o.Ungrouped = ungrouped
+		b.Queue = New(o)
+		b.send(sent{body: "a"})
+		b.gets(b.consumer(""), "a/1")
+		b.send(sent{body: "c"})
+		b.gets(b.consumer(""), want)
+	}
+}
+
 func TestDurableIsExplicit(t *testing.T) {
 	const body = "\x00\x53\x77\xa1\x01a"
 	for mode, durable := range map[amqpjms.DeliveryMode]string{amqpjms.ModeUnset: "\x42", amqpjms.Persistent: "\x41"} {
