@@ -9,7 +9,7 @@ import (
 
 // A fate is what the Client knows of a message that it was asked to send. Only evidence makes a message
 // sent or not sent. Time and silence are no evidence, so whatever has left without an answer is unknown.
-// sender.decide gives a transfer its fate, and nothing changes that afterwards.
+// sender.decide gives each transfer its fate, once. A transaction's messages share that of its commit.
 type fate uint8
 
 const (

@@ -82,17 +82,18 @@ func (c *Client) sendReply(ctx context.Context, p Producer, m *Message) (v verdi
 }
 
 // ping reports whether the peer has answered a new question, after it has got all messages for a
-// destination so far. The question needs a session. If none is free, time alone must do.
+// destination so far. The question needs a session. If all are in use, time alone must do.
 func (k *connection) ping(to Destination) bool {
 	k.mu.Lock()
 	s := k.senders[senderKey{to: to}]
+	hasSession := len(k.sessions) < cap(k.sessions) || k.closeIdleSender()
 	k.mu.Unlock()
 	if s != nil && isDone(s.ready) && s.err == nil {
 		if _, midway := s.link.Frames(); midway {
 			return false
 		}
 	}
-	return len(k.sessions) == cap(k.sessions) || k.withSession(k.ctx, func(*amqp.Session) {}) == nil
+	return !hasSession || k.withSession(k.ctx, func(*amqp.Session) {}) == nil
 }
 
 // stuck makes the verdict on a reply to a stuck destination permanent, and explains it.

@@ -100,7 +100,7 @@ func (k *connection) sendAll(ctx context.Context, p Producer, ms []*Message, res
 	return all
 }
 
-// A partialError is the error of SendAll if some of its messages may have arrived. It matches
+// A partialError is the error of a call of which some messages may have arrived. It matches
 // ErrOutcomeUnknown, and all that the first failure matches except ErrNotSent.
 type partialError struct{ first error }
 

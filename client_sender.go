@@ -96,18 +96,26 @@ func (k *connection) dropSender(s *sender) {
 // trim closes the senders that have been idle for longest, while there are too many. k.mu is held.
 func (k *connection) trim() {
 	for k.closed || len(k.senders) > min(maxSenders, k.budget.Senders()) {
-		var oldest *sender
-		for _, s := range k.senders {
-			if s.users == 0 && (oldest == nil || s.used < oldest.used) {
-				oldest = s
-			}
-		}
-		if oldest == nil {
+		if !k.closeIdleSender() {
 			return
 		}
-		delete(k.senders, oldest.senderKey)
-		oldest.close()
 	}
+}
+
+// closeIdleSender closes the sender that has been idle for longest, if there is one. k.mu is held.
+func (k *connection) closeIdleSender() bool {
+	var oldest *sender
+	for _, s := range k.senders {
+		if s.users == 0 && (oldest == nil || s.used < oldest.used) {
+			oldest = s
+		}
+	}
+	if oldest == nil {
+		return false
+	}
+	delete(k.senders, oldest.senderKey)
+	oldest.close()
+	return true
 }
 
 // serveSender attaches a sender, and keeps it until ctx ends.

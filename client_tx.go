@@ -64,7 +64,7 @@ func (c *Client) Transact(ctx context.Context, f func(*Tx) error) error {
 	case fateSent:
 		return nil
 	case fateUnknown:
-		if errors.Is(err, ErrNotSent) { // which is true only of the output that has failed
+		if v.cause == nil || errors.Is(err, ErrNotSent) { // the error of one output, which has a fate of its own
 			return &partialError{err}
 		}
 		return outcomeUnknown(err)

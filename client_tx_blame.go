@@ -16,9 +16,10 @@ const growAfter = 100
 
 // A tightness holds what earlier transactions have shown of a destination's room. It is zero for most.
 type tightness struct {
-	blocked bool // at the last try
-	room    int  // how many bytes the outputs of several units may have together; 0 for no limit
-	commits int  // since room last changed
+	blocked   bool // at the last try
+	contested bool // another transaction may have taken the room, so the next one runs by itself
+	room      int  // how many bytes the outputs of several units may have together; 0 for no limit
+	commits   int  // since room last changed
 }
 
 func (t tightness) patience() time.Duration {
@@ -43,7 +44,7 @@ func (c *committer) setTightness(to Destination, t tightness) {
 func (c *committer) noteCommitted(routes []*txRoute) {
 	for _, r := range routes {
 		t := c.destinations[r.to]
-		if t.blocked, t.commits = false, t.commits+1; t.commits >= growAfter {
+		if t.blocked, t.contested, t.commits = false, false, t.commits+1; t.commits >= growAfter {
 			t.room, t.commits = 2*t.room, 0
 		}
 		if t.room == 0 || t.room > fullTxBytes {
@@ -70,7 +71,7 @@ func (c *committer) blame(ctx context.Context, r *txRoute) {
 		case v.fate == fateSent:
 			taken, bytes = cmp.Or(taken, u), bytes+len(r.outputs[i].encoded)
 		case err == nil || crowded:
-		case taken != nil && taken != u:
+		case taken != nil && taken != u, err == errCrowdedOut:
 			crowded = true
 			if c.conn.lacksRoom(err) && (tight.room == 0 || !c.conn.isRoomBack(err)) {
 				tight.room, tight.commits = max(bytes/2, 1), 0 // half, as the last commit may still be there
@@ -81,10 +82,10 @@ func (c *committer) blame(ctx context.Context, r *txRoute) {
 		case crowded:
 			u.err = errCrowdedOut
 		case err == nil:
-		case r.outputs[i].reply && v.isGone(to):
+		case r.outputs[i].reply && !r.unproven && v.isGone(to):
 			c.dropReplies(ctx, u, to, v)
 		case !r.isFault(err):
-			u.err = errBlameless.mark(v.err(to))
+			u.err, tight.contested = errBlameless.mark(v.err(to)), tight.contested || r.shared.Load()
 		case c.noteRequester(r.outputs[i], throttle.Refused):
 			u.err, tight.blocked = v.stuck(to).err(to), err == errBlocked
 		default:
@@ -103,7 +104,7 @@ func (r *txRoute) isFault(err error) bool {
 
 // lacksRoom reports whether an output has failed because its destination is full.
 func (k *connection) lacksRoom(err error) bool {
-	return err == errBlocked || isCondition(err, amqp.ErrCondResourceLimitExceeded) || k.isRoomBack(err)
+	return err == errBlocked || err == errCrowdedOut || isCondition(err, amqp.ErrCondResourceLimitExceeded) || k.isRoomBack(err)
 }
 
 // isRoomBack reports whether an output has failed only because it had to wait for room.

@@ -102,7 +102,7 @@ func (c *committer) commitRest(ctx context.Context, rest []*txUnit, accept accep
 // then has a cause only if the transaction has failed as a whole.
 func (c *committer) try(ctx context.Context, units []*txUnit, accept acceptor, singly bool) (failed []*txRoute, v verdict) {
 	k, routes := c.conn, routesOf(units)
-	l, err := c.claimLane(ctx, len(routes))
+	l, err := c.claimLane(ctx, routes)
 	if err != nil {
 		return nil, fateKept.because(err)
 	}
@@ -151,8 +151,13 @@ func (c *committer) try(ctx context.Context, units []*txUnit, accept acceptor, s
 	return failed, v
 }
 
-// claimLane is that of the connection, but does not hold up the end of ConsumeTx.
-func (c *committer) claimLane(ctx context.Context, destinations int) (*lane, error) {
+// claimLane is that of the connection, but does not hold up the end of ConsumeTx. For a contested
+// destination it claims all the room, so that no other transaction runs meanwhile.
+func (c *committer) claimLane(ctx context.Context, routes []*txRoute) (*lane, error) {
+	destinations := len(routes)
+	if slices.ContainsFunc(routes, func(r *txRoute) bool { return c.destinations[r.to].contested }) {
+		destinations = max(destinations, c.conn.txRoom())
+	}
 	if c.stopping == nil {
 		return c.conn.claimLane(ctx, destinations)
 	}

@@ -108,7 +108,7 @@ func (r *txRoute) send(ctx context.Context, patience time.Duration, singly bool)
 			for later := i; later < len(r.verdicts); later++ {
 				r.verdicts[later].cause = v.cause
 			}
-			r.unproven = v.cause != errBlocked
+			r.unproven = v.cause != errBlocked && v.cause != errCrowdedOut
 		case r.broken && endsLink(v.cause): // only the first is to blame for the end of a link
 			v.cause = nil
 		default:
@@ -132,15 +132,16 @@ func (r *txRoute) send(ctx context.Context, patience time.Duration, singly bool)
 }
 
 // awaitBlock returns errBlocked once the destination has taken neither an output nor a frame for a time.
-// Any other error says why that cannot be known.
+// If it has the outputs of another unit, the time is shorter and the error is errCrowdedOut. Any other error
+// says why neither can be known.
 func (r *txRoute) awaitBlock(ctx context.Context, patience time.Duration) error {
 	for {
 		taken := r.taken.Load()
 		frames, _ := r.sender.link.Frames()
 		next := min(int(taken), len(r.outputs)-1)
-		wait := patience
+		wait, why := patience, error(errBlocked)
 		if r.units[next] != r.units[0] {
-			wait = crowdedAfter
+			wait, why = crowdedAfter, errCrowdedOut
 		}
 		wait += time.Duration(len(r.outputs[next].encoded)>>20) * timePerMiB
 		moved := func() bool {
@@ -148,7 +149,7 @@ func (r *txRoute) awaitBlock(ctx context.Context, patience time.Duration) error 
 			return now != frames || r.taken.Load() != taken
 		}
 		if silent, err := r.lane.staysSilent(ctx, wait, moved); silent || err != nil {
-			return cmp.Or(err, error(errBlocked))
+			return cmp.Or(err, why)
 		}
 	}
 }

@@ -4,13 +4,17 @@ import (
 	"bytes"
 	"context"
 	"net"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -112,7 +116,7 @@ func TestRequestsLeaveSessionsForConsumeTx(t *testing.T) {
 			request.ReplyTo = amqpjms.Queue.Named("replies")
 			inBackground(func() error { _, err := g.Request(g.within(time.Minute), toQueue("q"), request); return err })
 		}
-		require.Len(t, g.queued("out"), 12, "the others wait, and leave the sessions of a transaction and a sender")
+		require.Len(t, g.queued("out"), 6, "the others wait, and leave half the sessions and one for a sender")
 	})
 }
 
@@ -156,5 +160,111 @@ func TestCommitThatClassicRejectsMayBeStored(t *testing.T) {
 		})
 		requireFate(t, err, row.fate)
 		require.ErrorIs(t, err, amqpjms.ErrNotAccepted)
+	})
+}
+
+func sendBoth(tx *amqpjms.Tx, first, second string) error {
+	if err := sending(first, "out")(tx); err != nil {
+		return err
+	}
+	return sending(second, "out")(tx)
+}
+
+// The queue has room for a unit's first output, and never for its second.
+func TestFullQueueFailsTheMessagesOfTwoTransactedConsumers(t *testing.T) {
+	withRigs(t, map[string][]string{"one": {"q"}, "two": {"q", "r"}}, func(t *testing.T, g *rig, queues []string) {
+		g.broker.Outcome = func(to string, m []byte) []byte {
+			if to == "out" && bytes.Contains(m, []byte("second")) {
+				return amqptest.NoAnswer()
+			}
+			return amqptest.Accepted()
+		}
+		g.dial()
+		for _, q := range queues {
+			g.publish(q, numbered("", 20)...)
+		}
+		for _, q := range queues {
+			o := deadAfter(1)
+			inBackground(func() error {
+				return g.ConsumeTx(g.within(time.Hour), fromQueue(q), &o, func(_ context.Context, tx *amqpjms.Tx, _ amqpjms.View) error { return sendBoth(tx, "first", "second") })
+			})
+		}
+		time.Sleep(10 * time.Minute)
+		assert.Equal(t, 20*len(queues), len(g.queued("dead")), "dead letters after 10 minutes")
+	})
+}
+
+// One unit is rejected, and the next one's second output is slow once.
+func TestConsumeTxBlamesNobodyAfterTheShortWait(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		var slow atomic.Bool
+		g.broker.Outcome = func(to string, m []byte) []byte {
+			switch {
+			case to == "out" && bytes.Contains(m, []byte("poison")):
+				return amqptest.RejectedWith("amqp:not-allowed")
+			case to == "out" && bytes.Contains(m, []byte("second")) && !slow.Swap(true):
+				return amqptest.NoAnswer()
+			}
+			return amqptest.Accepted()
+		}
+		g.dialFar()
+		g.publish("q", "warm", "poison", "good")
+		g.consumeTx(deadAfter(1), func(_ context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+			if textIn(v) == "good" {
+				return sendBoth(tx, "first", "second")
+			}
+			if textIn(v) == "poison" {
+				time.Sleep(time.Microsecond)
+			}
+			return sending(textIn(v), "out")(tx)
+		})
+		time.Sleep(time.Second)
+		assert.NotContains(t, g.queued("dead"), "good", "given up within 1 s")
+	})
+}
+
+func TestConsumeTxAnswersManyRequestsOfItsOwnClient(t *testing.T) {
+	withRigs(t, map[string][]string{"reply only": nil, "one more": {"a"}, "two more": {"a", "b"}}, func(t *testing.T, g *rig, others []string) {
+		g.broker.Sessions = 16
+		g.dial()
+		g.consumeTx(amqpjms.ConsumeOptions{}, func(_ context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+			time.Sleep(10 * time.Millisecond)
+			if err := sending("x", others...)(tx); err != nil {
+				return err
+			}
+			return tx.Reply(v, amqpjms.NewText("reply"))
+		})
+		var wg sync.WaitGroup
+		var failed atomic.Int32
+		for i := range 20 {
+			wg.Go(func() {
+				m := amqpjms.NewText("ask")
+				m.ReplyTo = amqpjms.Queue.Named("replies" + strings.Repeat("x", i))
+				if _, err := g.Request(g.within(10*time.Minute), toQueue("q"), m); err != nil {
+					failed.Add(1)
+				}
+			})
+		}
+		wg.Wait()
+		assert.Zero(t, failed.Load(), "requests without a reply after 10 minutes")
+	})
+}
+
+func TestReplyDoesNotCountAStallWhenSessionsAreFew(t *testing.T) {
+	withRigs(t, map[string]int{"free sessions": 0, "idle senders have all": 8}, func(t *testing.T, g *rig, sessions int) {
+		g.broker.Sessions = sessions
+		d := g.slow()
+		g.dial()
+		for _, q := range numbered("q", 8) {
+			require.NoError(t, g.sendText(q, "x"))
+		}
+		to := "tmp"
+		v := viewAsReceived(&amqp.Message{Value: "x", Annotations: amqp.Annotations{"x-opt-jms-reply-to": int8(2)}, Properties: &amqp.MessageProperties{MessageID: "1", ReplyTo: &to}})
+		require.NoError(t, g.Reply(t.Context(), v, amqpjms.NewText("0")))
+		time.Sleep(time.Second)
+		d.Store(int64(40 * time.Second))
+		time.AfterFunc(time.Second, func() { d.Store(0) })
+		assert.NotErrorIs(t, g.Reply(g.within(time.Hour), v, amqpjms.NewText("1")), amqpjms.ErrPermanent)
+		time.Sleep(time.Minute)
 	})
 }

@@ -17,8 +17,8 @@ const (
 	// A Consumer keeps its session for as long as it likes. Consumers leave one session for sending.
 	Consumer Use = iota
 
-	// A Request receives until it has its reply. Requests also leave the sessions of a transaction, which
-	// may be the one that answers them.
+	// A Request receives until it has its reply. Once there has been a transaction, requests leave half
+	// the room for the next, which may be the one that answers them.
 	Request
 
 	// A Transaction gets all its sessions at once, or several could each wait for those of the others.
@@ -36,7 +36,6 @@ type Budget struct {
 	taken   [uses]int
 	waiting [uses][]*Claim
 	lanes   []bool // in use, by number minus 1
-	widest  int    // of all transactions so far
 }
 
 // NewBudget returns a budget of so many sessions, of which transactions together take at most maxLanes.
@@ -103,11 +102,13 @@ func (b *Budget) change(f func()) {
 			c.answer <- ErrTooWide
 			return true
 		}
-		b.widest = max(b.widest, c.sessions)
 		return false
 	})
 	b.admit(Transaction, func(c *Claim) bool { return b.taken[Transaction]+c.sessions <= min(b.senders(), b.maxLanes) })
-	reserve := min(b.widest, b.size/2)
+	var reserve int
+	if len(b.lanes) > 0 { // the connection has had a transaction
+		reserve = min(b.size, b.maxLanes) / 2
+	}
 	switch next := b.waiting[Transaction]; {
 	case len(next) > 0:
 		reserve = max(reserve, next[0].sessions)

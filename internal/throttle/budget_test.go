@@ -103,7 +103,7 @@ func TestBudgetLeavesSessionsForSending(t *testing.T) {
 		{Consumer, 16, 0, 15},
 		{Consumer, 16, 3, 15},
 		{Request, 16, 0, 15},
-		{Request, 16, 3, 12},
+		{Request, 16, 3, 7},
 		{Request, 16, 16, 7},
 		{Request, 2, 2, 1},
 	} {
