@@ -45,6 +45,7 @@ type queueRecord struct {
 	lostLink    bool // a receiver has ended with its connection
 	rolledBack  bool // a transaction has given inputs back
 	partlyTaken bool // a job that could take no more has given messages back, behind others that had returned
+	takenAtStop bool // likewise for a job whose first message of any group came while it stopped
 	crowdedFor  map[*client]bool
 }
 
@@ -93,6 +94,9 @@ func (w *world) wasCrowded(m *message, c *client) bool {
 // noteDelivery notes whether the broker itself lets a message overtake one of its group.
 func (w *world) noteDelivery(r *receiver, e *entry) {
 	e.holder, r.mostHeld = r, max(r.mostHeld, len(r.unsettled))
+	if e.group != "" && r.firstGroupAt == 0 {
+		r.firstGroupAt = w.now() + w.network.delay
+	}
 	for earlier := e.previous; earlier != nil && !e.ahead; earlier = earlier.previous {
 		e.ahead = !earlier.left && earlier.holder != r
 	}
@@ -110,6 +114,7 @@ func (w *world) noteReturn(r *receiver, e *entry) {
 		capped := j.held > 0 || j.limit > 0 || j.grace > 0 || r.mostHeld >= largestWindow
 		slow := w.network.timeFor(q.bytes) >= catchUpTime || j.client.disturbedUntil >= j.began
 		q.partlyTaken = q.partlyTaken || capped || slow
+		q.takenAtStop = q.takenAtStop || j.client.stopping && r.firstGroupAt >= j.client.stoppedAt
 	}
 	e.holder, e.returnedBy = nil, r
 }

@@ -3,6 +3,7 @@ package simulation
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
@@ -17,10 +18,12 @@ type receiver struct {
 	job       *job // nil for the replies to a Request
 	unsettled map[uint32]*entry
 	mostHeld  int // of them
+
+	firstGroupAt time.Duration // when the first message with a group reaches its Client, or 0
 }
 
 func (q *queue) addReceiver(c *connection, l *protocol.Link) *receiver {
-	r := &receiver{q.world, c, l, q, c.socket.client.jobs[l.Properties[jobProperty]], map[uint32]*entry{}, 0}
+	r := &receiver{q.world, c, l, q, c.socket.client.jobs[l.Properties[jobProperty]], map[uint32]*entry{}, 0, 0}
 	if q.receivers = append(q.receivers, r); r.job != nil {
 		q.event("", "%s attaches to %s on %s", r.job.name, q.name, c.socket.name)
 		q.wasShared = q.wasShared || len(q.receivers) > 1

@@ -21,6 +21,7 @@ type client struct {
 	dials            int
 	faults           []*fault // that are still to come
 	unreachableUntil time.Duration
+	stoppedAt        time.Duration
 	disturbedUntil   time.Duration
 	lostConnection   bool // at any time, without a close
 
@@ -73,7 +74,7 @@ func (c *client) live(life context.Context) {
 	<-life.Done()
 	c.locked(func() {
 		c.event("", "%s STOPS: it %s", c.name, c.ending)
-		if c.stopping, c.killed = true, c.ending == isKilled; c.killed {
+		if c.stopping, c.stoppedAt, c.killed = true, c.now(), c.ending == isKilled; c.killed {
 			c.socket.reset()
 		}
 		c.socket.up.changed.Broadcast() // see socket.Write

@@ -25,6 +25,7 @@ const (
 	brokerHasNoGroups     exception = "Across processes, the broker has to keep a group with one consumer"
 	lossReorders          exception = "The order of a group is the order in which the broker delivers, which [can change after a lost connection]"
 	tooManyReturned       exception = "A stop takes only the returned messages that fit the window and `Limit`, and that arrive in those 1.5 s and within `Grace`."
+	firstArrivesAtStop    exception = "If its first one arrives in that moment, it returns by itself, and later ones of its group can overtake it."
 	outputsFollowDelivery exception = "A group's outputs follow the order in which the broker delivers its inputs"
 
 	// Rule 5.

@@ -39,6 +39,7 @@ func (w *world) judgeOrder(m *message) {
 		case w.allows(brokerHasNoGroups, m.ahead && !w.habits.assignsGroups && q.wasShared):
 		case w.allows(lossReorders, w.habits.returnsBehind && q.lostLink):
 		case w.allows(tooManyReturned, m.ahead && q.partlyTaken):
+		case w.allows(firstArrivesAtStop, m.ahead && q.takenAtStop):
 		case w.allows(outputsFollowDelivery, m.ahead && q.rolledBack):
 		default:
 			w.trace.alsoAbout = e
