@@ -35,6 +35,9 @@
 //	err = client.Consume(ctx, amqpjms.Consumer{Destination: orders}, nil, handle)
 //	err = client.Close(ctx)
 //
+// Consume runs until ctx ends. handle is a func(context.Context, View) error: nil accepts the message,
+// an error retries it, and a [Permanent] error gives it up.
+//
 // The Client also has requests ([Client.Request], [Client.Reply]), batches ([Client.SendAll],
 // [Client.ConsumeBatches]), transactions ([Client.Transact], [Client.ConsumeTx]) and health checks
 // ([Client.Status]). See docs/services.md.
@@ -52,12 +55,14 @@
 // A [Message] holds what an application sets, and a [Stamp] what a producer adds at send.
 // [Editor.Append] encodes the two, and [View.Parts] reads them back:
 //
+//	producer := amqpjms.Producer{Peer: amqpjms.Artemis(), Destination: amqpjms.Queue.Named("orders")}
+//	message := amqpjms.Message{Body: amqpjms.TextBody("3 apples")}
 //	stamp, err := producer.Stamp(time.Now(), amqpjms.NewID())
 //	encoded, err := amqpjms.Editor{Peer: producer.Peer}.Append(nil, stamp, &message)
 //
 //	var raw amqpjms.RawMessage
 //	err = raw.Parse(encoded)
-//	stamp, message, err = consumer.ViewRaw(&raw, time.Now()).Parts()
+//	stamp, message, err = amqpjms.Consumer{Peer: producer.Peer}.ViewRaw(&raw, time.Now()).Parts()
 //
 // If the library writes its own frames, a [Link] describes the attach of a JMS client, and an [Outcome]
 // how it settles. [Check] lists what a peer would misread in a message. See docs/libraries.md.
@@ -68,15 +73,16 @@
 // message is due, and which consumer may get it:
 //
 //	queue := amqpjms.NewShared(amqpjms.GroupOptions[[]byte]{})
-//	consumer := queue.Open(nil)
+//	consumer := queue.Open(nil) // a GroupConsumer
 //
 //	var raw amqpjms.RawMessage
 //	err := raw.Parse(encoded)
-//	delay, err := raw.DelayRequest(now) // hold the message until delay.Due
+//	delay, err := raw.DelayRequest(now) // hold the message until delay.Due(now)
 //	group, err := queue.Key(&raw, "JMSXGroupID")
 //	queue.Add(encoded, group)
 //	next, ref, ok := consumer.Next() // once it is accepted, call queue.Settle(ref)
 //
+// Messages without a group count as one group, unless [GroupOptions.Ungrouped] is set.
 // [ParseAttach] reads what a link asks for, and a [Selector] decides which messages it wants. A [Change]
 // edits an encoded message, and a [Forwarder] adapts one to the next broker. See docs/libraries.md and
 // docs/groups.md.
@@ -85,8 +91,8 @@
 //
 // A result that may be absent is an [Opt], or of a type whose zero value means none, such as [ID].
 // A result that may be malformed comes with an error of that field alone.
-// Times and spans on the wire are int64 milliseconds, times since 1970-01-01 UTC, and 0 means none;
-// callers set a time.Time or a time.Duration.
+// Times are int64 milliseconds since 1970-01-01 UTC, and 0 means none. A Producer takes a time.Duration,
+// while the header's ttl is an Opt[uint32] of milliseconds.
 //
 // Malformed bytes are a [*WireError], and a value that JMS or AMQP does not allow is a
 // [*ValueError]; calls into go-amqp return its errors too. Reasons that a program can act on, such as

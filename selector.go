@@ -28,7 +28,7 @@ type parsedSelector struct {
 // with the offset in text. Selectors can have 65,536 bytes, and brackets, NOT and signs nested 256
 // deep; between two % of a LIKE, text with a _ inside it can have 256 characters. ParseSelector refuses
 // JMS's names without a value in selectors, such as JMSExpiration, and the extensions of single
-// brokers: % as an operator, comments, functions. docs/deviations.md lists the differences between
+// brokers: % as an operator, comments, functions. testdata/deviations.md lists the differences between
 // brokers. The cost is linear in len(text).
 func ParseSelector(text string) (Selector, error) {
 	expr, err := selector.Parse(text, propertyScheduledDelay) // a View may hide it
