@@ -43,6 +43,8 @@ func windowRows() (rows []windowRow) {
 			}
 			consume("work=0s,handlers=1", 20_000)
 			consume("work=0s,handlers=16", 20_000)
+			consume("batches,work=0s,handlers=1", 20_000)
+			consume("transacted,work=0s,handlers=8", 10_000)
 			consume("work=10ms,handlers=1", 50)
 			consume("work=10ms,handlers=16", 1600)
 			consume("redelivered,work=0s,handlers=1", 20_000)

@@ -21,7 +21,7 @@ type lap struct {
 	sendURL, consumeURL, queue       string
 	count, senders, handlers, groups int
 	work                             time.Duration
-	redelivered                      bool
+	redelivered, batches, transacted bool
 }
 
 func main() {
@@ -35,6 +35,8 @@ func main() {
 	flag.IntVar(&l.groups, "groups", 0, "number of message groups")
 	flag.DurationVar(&l.work, "work", 0, "time that a handler takes")
 	flag.BoolVar(&l.redelivered, "redelivered", false, "fail one delivery of each message first")
+	flag.BoolVar(&l.batches, "batches", false, "consume with ConsumeBatches")
+	flag.BoolVar(&l.transacted, "transacted", false, "consume with ConsumeTx, and send each message on to a topic")
 	flag.Parse()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
@@ -99,7 +101,7 @@ func (l lap) consume(ctx context.Context) (elapsed time.Duration) {
 	defer stop()
 	from, start := amqpjms.Consumer{Destination: amqpjms.Queue.Named(l.queue)}, time.Now()
 	var handled atomic.Int64
-	check(client.Consume(running, from, &amqpjms.ConsumeOptions{Handlers: l.handlers}, func(_ context.Context, v amqpjms.View) error {
+	handle := func(_ context.Context, v amqpjms.View) error {
 		if v.Redelivered() != l.redelivered {
 			log.Fatalf("unexpected delivery count %d", v.DeliveryCount())
 		}
@@ -109,7 +111,24 @@ func (l lap) consume(ctx context.Context) (elapsed time.Duration) {
 			stop()
 		}
 		return nil
-	}))
+	}
+	switch o := (&amqpjms.ConsumeOptions{Handlers: l.handlers}); {
+	case l.batches:
+		err = client.ConsumeBatches(running, from, o, func(ctx context.Context, batch []amqpjms.View) error {
+			for _, v := range batch {
+				check(handle(ctx, v))
+			}
+			return nil
+		})
+	case l.transacted:
+		err = client.ConsumeTx(running, from, o, func(ctx context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+			check(handle(ctx, v))
+			return tx.Forward(amqpjms.Topic.Named(l.queue+".out"), v)
+		})
+	default:
+		err = client.Consume(running, from, o, handle)
+	}
+	check(err)
 	check(ctx.Err())
 	return elapsed
 }
