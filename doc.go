@@ -56,7 +56,8 @@
 // [Editor.Append] encodes the two, and [View.Parts] reads them back:
 //
 //	producer := amqpjms.Producer{Peer: amqpjms.Artemis(), Destination: amqpjms.Queue.Named("orders")}
-//	message := amqpjms.Message{Body: amqpjms.TextBody("3 apples")}
+//	body, err := amqpjms.TextBody("3 apples")
+//	message := amqpjms.Message{Body: body}
 //	stamp, err := producer.Stamp(time.Now(), amqpjms.NewID())
 //	encoded, err := amqpjms.Editor{Peer: producer.Peer}.Append(nil, stamp, &message)
 //
