@@ -65,6 +65,7 @@ func (c *committer) blame(ctx context.Context, r *txRoute) {
 	var taken *txUnit // the first of which the destination took an output
 	var bytes int     // that it took
 	crowded := false
+	tight.contested = false
 	for i, v := range r.verdicts {
 		u, err := r.units[i], v.cause
 		switch {

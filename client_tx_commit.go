@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/amqpjms/amqpjms/internal/throttle"
 	"github.com/amqpjms/amqpjms/internal/transport"
 )
 
@@ -152,19 +153,19 @@ func (c *committer) try(ctx context.Context, units []*txUnit, accept acceptor, s
 }
 
 // claimLane is that of the connection, but does not hold up the end of ConsumeTx. For a contested
-// destination it claims all the room, so that no other transaction runs meanwhile.
+// destination no other transaction runs meanwhile.
 func (c *committer) claimLane(ctx context.Context, routes []*txRoute) (*lane, error) {
-	destinations := len(routes)
+	use := throttle.Transaction
 	if slices.ContainsFunc(routes, func(r *txRoute) bool { return c.destinations[r.to].contested }) {
-		destinations = max(destinations, c.conn.txRoom())
+		use = throttle.SoleTransaction
 	}
 	if c.stopping == nil {
-		return c.conn.claimLane(ctx, destinations)
+		return c.conn.claimLane(ctx, use, len(routes))
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.stopping, func() { time.AfterFunc(time.Second, cancel) })()
-	return c.conn.claimLane(ctx, destinations)
+	return c.conn.claimLane(ctx, use, len(routes))
 }
 
 // finish accepts the inputs of a transaction whose outputs are all taken, and commits it.

@@ -53,8 +53,8 @@ func (k *connection) isPassingShortage(err error) bool {
 }
 
 // claimLane waits until there are sessions for all links of a transaction.
-func (k *connection) claimLane(ctx context.Context, destinations int) (*lane, error) {
-	claim, err := k.claim(ctx, throttle.Transaction, destinations+1)
+func (k *connection) claimLane(ctx context.Context, use throttle.Use, destinations int) (*lane, error) {
+	claim, err := k.claim(ctx, use, destinations+1)
 	switch {
 	case err == throttle.ErrTooWide:
 		return nil, tooWideError{destinations + 1}
@@ -225,7 +225,7 @@ func (k *connection) checkTransactions(ctx context.Context) error {
 		return ErrUnsupported.because("amqpjms: RabbitMQ has no transactions over AMQP 1.0")
 	}
 	_, err := k.coordinates.get(ctx, k, func() (bool, error) {
-		l, err := k.claimLane(k.ctx, 1)
+		l, err := k.claimLane(k.ctx, throttle.Transaction, 1)
 		if err != nil {
 			return false, err
 		}

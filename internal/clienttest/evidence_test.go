@@ -116,7 +116,7 @@ func TestRequestsLeaveSessionsForConsumeTx(t *testing.T) {
 			request.ReplyTo = amqpjms.Queue.Named("replies")
 			inBackground(func() error { _, err := g.Request(g.within(time.Minute), toQueue("q"), request); return err })
 		}
-		require.Len(t, g.queued("out"), 6, "the others wait, and leave half the sessions and one for a sender")
+		require.Len(t, g.queued("out"), 7, "of the 15 sessions that the consumer leaves, 7 stay for a transaction and one for a sender")
 	})
 }
 
@@ -266,5 +266,30 @@ func TestReplyDoesNotCountAStallWhenSessionsAreFew(t *testing.T) {
 		time.AfterFunc(time.Second, func() { d.Store(0) })
 		assert.NotErrorIs(t, g.Reply(g.within(time.Hour), v, amqpjms.NewText("1")), amqpjms.ErrPermanent)
 		time.Sleep(time.Minute)
+	})
+}
+
+// The reply queue takes a session while the message waits for a transaction by itself.
+func TestConsumeTxDoesNotBlameAContestedMessageForSessions(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		var rejected atomic.Bool
+		g.broker.Sessions, g.broker.Outcome = 16, func(to string, m []byte) []byte {
+			switch {
+			case to == "out" && bytes.HasSuffix(m, []byte("second")):
+				return amqptest.NoAnswer()
+			case to == "out" && bytes.HasSuffix(m, []byte("healthy")) && !rejected.Swap(true):
+				return amqptest.RejectedWith("amqp:resource-limit-exceeded")
+			}
+			return amqptest.Accepted()
+		}
+		g.dial()
+		g.publish("q", "healthy")
+		inBackground(func() error { return g.transact(func(tx *amqpjms.Tx) error { return sendBoth(tx, "first", "second") }) })
+		g.consumeTx(deadAfter(1), relay)
+		time.Sleep(3 * time.Second)
+		_, err := g.Request(g.within(time.Minute), toQueue("nobody"), amqpjms.NewText("ask"))
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.Equal(t, []string{"healthy"}, g.queued("out"))
+		require.Empty(t, g.queued("dead"))
 	})
 }

@@ -24,6 +24,9 @@ const (
 	// A Transaction gets all its sessions at once, or several could each wait for those of the others.
 	Transaction
 
+	// A SoleTransaction is a Transaction during which no other runs.
+	SoleTransaction
+
 	uses
 )
 
@@ -35,6 +38,7 @@ type Budget struct {
 	mu      sync.Mutex
 	taken   [uses]int
 	waiting [uses][]*Claim
+	sole    bool   // a SoleTransaction runs
 	lanes   []bool // in use, by number minus 1
 }
 
@@ -48,12 +52,16 @@ type Claim struct {
 	budget   *Budget
 	use      Use
 	sessions int
+	sole     bool
 	answer   chan error
 }
 
 // Claim waits until there are enough sessions. Its errors are that of ctx, and ErrTooWide.
 func (b *Budget) Claim(ctx context.Context, use Use, sessions int) (*Claim, error) {
 	c := &Claim{budget: b, use: use, sessions: sessions, answer: make(chan error, 1)}
+	if use == SoleTransaction {
+		use, c.use, c.sole = Transaction, Transaction, true
+	}
 	b.change(func() { b.waiting[use] = append(b.waiting[use], c) })
 	var err error
 	select {
@@ -77,7 +85,7 @@ func (c *Claim) Free() {
 	b := c.budget
 	b.change(func() {
 		if b.taken[c.use] -= c.sessions; c.Lane > 0 {
-			b.lanes[c.Lane-1] = false
+			b.lanes[c.Lane-1], b.sole = false, false
 		}
 	})
 }
@@ -104,10 +112,12 @@ func (b *Budget) change(f func()) {
 		}
 		return false
 	})
-	b.admit(Transaction, func(c *Claim) bool { return b.taken[Transaction]+c.sessions <= min(b.senders(), b.maxLanes) })
+	b.admit(Transaction, func(c *Claim) bool {
+		return !b.sole && (!c.sole || b.taken[Transaction] == 0) && b.taken[Transaction]+c.sessions <= min(b.senders(), b.maxLanes)
+	})
 	var reserve int
 	if len(b.lanes) > 0 { // the connection has had a transaction
-		reserve = min(b.size, b.maxLanes) / 2
+		reserve = min(b.size-b.taken[Consumer], b.maxLanes) / 2
 	}
 	switch next := b.waiting[Transaction]; {
 	case len(next) > 0:
@@ -132,7 +142,7 @@ func (b *Budget) admit(use Use, fits func(*Claim) bool) {
 			if c.Lane = slices.Index(b.lanes, false) + 1; c.Lane == 0 {
 				b.lanes, c.Lane = append(b.lanes, false), len(b.lanes)+1
 			}
-			b.lanes[c.Lane-1] = true
+			b.lanes[c.Lane-1], b.sole = true, c.sole
 		}
 		c.answer <- nil
 	}

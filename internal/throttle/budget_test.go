@@ -57,6 +57,18 @@ func TestBudgetAdmitsTransactionsInTurn(t *testing.T) {
 	})
 }
 
+func TestBudgetRunsASoleTransactionByItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBudget(9, 9)
+		first, sole, last := claiming(t.Context(), b, Transaction, 1), claiming(t.Context(), b, SoleTransaction, 1), claiming(t.Context(), b, Transaction, 1)
+		require.Zero(t, sole())
+		first().Free()
+		require.Zero(t, last())
+		sole().Free()
+		require.Equal(t, 1, last().Lane)
+	})
+}
+
 func TestBudgetCancelledClaimMakesWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewBudget(4, 4)
