@@ -9,12 +9,14 @@ import (
 	"math"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/endpoint"
 	"github.com/amqpjms/amqpjms/internal/goamqp"
+	"github.com/amqpjms/amqpjms/internal/scram"
 	"github.com/amqpjms/amqpjms/internal/throttle"
 	"github.com/amqpjms/amqpjms/internal/transport"
 )
@@ -101,7 +103,8 @@ func (d *dialer) open(ctx context.Context, e endpoint.Endpoint, hostName string)
 	t := transport.Wrap(socket, int(o.MaxFrameSize), d.options.MaxMessageSize)
 	o.MaxFrameSize += transport.Overhead
 	o.HostName = hostName
-	conn, err := d.newConn(goamqp.HideDeadline(ctx), t, &o)
+	sasl := scram.Wrap(t)
+	conn, err := d.newConn(goamqp.HideDeadline(ctx), sasl, &o)
 	if err == nil {
 		answer = greeting{asked: true, peer: d.identify(conn.Properties())}
 		var roundTrip time.Duration
@@ -112,20 +115,45 @@ func (d *dialer) open(ctx context.Context, e endpoint.Endpoint, hostName string)
 	t.Abort()
 	var remote *amqp.Error
 	switch {
-	case t.Peer().Unauthorized || isCondition(err, amqp.ErrCondUnauthorizedAccess):
+	case t.Peer().Unauthorized || errors.Is(err, scram.ErrRefused) || isCondition(err, amqp.ErrCondUnauthorizedAccess):
 		return nil, answer, fmt.Errorf("%w at %s: %w", ErrUnauthorized, e.Address(), err)
 	case errors.As(err, &remote) && fmt.Sprint(remote.Info["invalid-field"]) == "container-id":
 		return nil, answer, fmt.Errorf("%w at %s: %w", errClientIDInUse, e.Address(), err)
-	case errors.Is(err, context.DeadlineExceeded) && !answer.asked && !e.Secure:
+	case errors.Is(err, scram.ErrNoPassword), strings.HasPrefix(err.Error(), noMechanism):
+		return nil, answer, fmt.Errorf("amqpjms: connect to %s: %w", e.Address(), mechanismError(sasl.Offered(), e.Secure))
+	case errors.Is(err, context.DeadlineExceeded) && !answer.asked && !e.Secure && !sasl.Failed():
 		err = fmt.Errorf("no AMQP handshake (check the port, and whether it needs amqps instead of amqp): %w", err)
 	case o.IdleTimeout > 0 && strings.HasSuffix(err.Error(), os.ErrDeadlineExceeded.Error()): // go-amqp hides the cause
 		err = fmt.Errorf("no answer in time (ClientOptions.Conn.IdleTimeout is %v): %w", o.IdleTimeout, err)
 	}
-	answer.asked = ctx.Err() == nil
+	answer.asked = ctx.Err() == nil && !sasl.Failed()
 	return nil, answer, fmt.Errorf("amqpjms: connect to %s: %w", e.Address(), err)
 }
 
-// login returns how to authenticate at e.
+// noMechanism starts an error of go-amqp that has no type.
+const noMechanism = "no supported auth mechanism"
+
+// mechanismError explains that the Client can use none of the SASL mechanisms on offer.
+func mechanismError(offered []string, secure bool) error {
+	var remedies []string
+	if slices.Contains(offered, "PLAIN") || slices.Contains(offered, scram.Mechanism) {
+		remedies = append(remedies, "give a user and a password, in the URL or by ClientOptions.Credentials")
+	} else {
+		remedies = append(remedies, "for a password, enable PLAIN or "+scram.Mechanism+" at the broker")
+		if !secure {
+			remedies = append(remedies, "use amqps, as some brokers offer PLAIN only with TLS")
+		}
+	}
+	if slices.Contains(offered, "ANONYMOUS") {
+		remedies = append(remedies, "give no credentials, to be anonymous")
+	}
+	if slices.Contains(offered, "EXTERNAL") || slices.Contains(offered, "XOAUTH2") {
+		remedies = append(remedies, "choose EXTERNAL or XOAUTH2 by ClientOptions.Conn.SASLType, with no other credentials")
+	}
+	return fmt.Errorf("%s: the broker offers %.64q: %s", noMechanism, offered, strings.Join(remedies, "; or "))
+}
+
+// login returns how to authenticate at e. A scram.Conn turns PLAIN into SCRAM where a broker needs that.
 func (d *dialer) login(ctx context.Context, e endpoint.Endpoint) (amqp.SASLType, error) {
 	switch {
 	case ctx.Err() != nil:

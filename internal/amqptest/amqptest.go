@@ -5,6 +5,7 @@
 package amqptest
 
 import (
+	"net"
 	"slices"
 	"sync"
 	"time"
@@ -30,6 +31,10 @@ type Broker struct {
 
 	// Password, unless it is "", is the one that SASL PLAIN must give.
 	Password string
+
+	// SASL, if not nil, plays the broker's part of a connection until its client has logged in, and
+	// reports whether it has. It replaces Password.
+	SASL func(net.Conn) bool
 
 	// Delay returns how long an accepted message is kept from its queue. It may be nil.
 	Delay func(message []byte) time.Duration

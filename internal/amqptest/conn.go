@@ -77,6 +77,9 @@ func (b *Broker) start(there net.Conn) {
 }
 
 func (c *connection) serve() {
+	if sasl := c.broker.SASL; sasl != nil && !sasl(c.socket) {
+		return
+	}
 	for {
 		f, err := protocol.ReadFrame(c.socket)
 		if err != nil || c.receive(f) != nil {

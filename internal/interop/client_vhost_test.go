@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"testing"
 
@@ -86,19 +85,12 @@ func TestClientVirtualHostAtBrokerJ(t *testing.T) {
 			{"name": "shop", "type": "Memory", "virtualHostInitialConfiguration": %[3]q}]}`
 	const host = `{"type": "Memory", "queues": [{"name": "orders"}]}`
 	t.Parallel()
-	dir, lenient, strict := t.TempDir(), strconv.Itoa(freePort(t)), strconv.Itoa(freePort(t))
-	require.NoError(t, os.Mkdir(filepath.Join(dir, "interop"), 0o700))
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "interop", "broker-j.json"), fmt.Appendf(nil, configuration, lenient, strict, host), 0o600))
-	cmd := java("EmbeddedBrokerJ", lenient)
-	classpath := &cmd.Args[slices.Index(cmd.Args, "-cp")+1]
-	*classpath = dir + string(os.PathListSeparator) + *classpath // before the usual configuration
-	_, err := cmd.StdinPipe()                                    // it runs until standard input closes
-	require.NoError(t, err)
-	startPeer(t, "EmbeddedBrokerJ", cmd).waitFor(t, "READY "+lenient, startLimit)
+	lenient, strict := strconv.Itoa(freePort(t)), strconv.Itoa(freePort(t))
+	startBrokerJWith(t, lenient, fmt.Appendf(nil, configuration, lenient, strict, host))
 
 	requirePathIsVirtualHost(t, brokerJ(), "amqp://127.0.0.1:"+lenient, "shop")
 	require.True(t, dialService(t, "amqp://127.0.0.1:"+strict+"/shop?jms.clientID=clerk", amqpjms.ClientOptions{}).Connected())
-	_, err = amqpjms.Dial(patiently(t), "amqp://127.0.0.1:"+strict+"/missing", nil)
+	_, err := amqpjms.Dial(patiently(t), "amqp://127.0.0.1:"+strict+"/missing", nil)
 	t.Log(err)
 	require.ErrorContains(t, err, "missing")
 	_, err = amqpjms.Dial(patiently(t), "amqps://127.0.0.1:"+strict, nil)
