@@ -92,7 +92,7 @@ func (s *consumption) run(ctx context.Context, link workSource, h handler) (done
 	case errors.Is(err, errUnconfirmed):
 		return true, err
 	case cause == nil && s.workers.Consumer.Browse && s.options.endsByItself():
-		return true, fmt.Errorf("amqpjms: browse %s: the link was lost, and a new one would start over: %w", quoteDestination(s.workers.Consumer.Destination), err)
+		return true, fmt.Errorf("amqpjms: browse %s: the link was lost, and a new one would start over: %w", quoteDestination(s.workers.Consumer.Destination), escaped(err))
 	}
 	return cause != nil && errors.Is(err, ErrGraceOverrun), err
 }

@@ -59,7 +59,7 @@ func (v verdict) err(to Destination) error {
 }
 
 func notSent(to Destination, err error) error {
-	return fmt.Errorf("%w to %s: %w", ErrNotSent, quoteDestination(to), err)
+	return fmt.Errorf("%w to %s: %w", ErrNotSent, quoteDestination(to), escaped(err))
 }
 
 // report counts a message for [Client.Status], and returns its error.
@@ -85,7 +85,7 @@ func notAccepted(state amqp.DeliveryState, f fate) error {
 	err := outcomeError(state)
 	switch err := err.(type) {
 	case *amqp.Error:
-		return fmt.Errorf("%w: %w", why, err)
+		return fmt.Errorf("%w: %w", why, escaped(err))
 	case *ValueError:
 		if f == fateUnknown {
 			err.Err = why

@@ -113,6 +113,7 @@ func (d *dialer) open(ctx context.Context, e endpoint.Endpoint, hostName string)
 		}
 	}
 	t.Abort()
+	err = escapedWhole(err)
 	var remote *amqp.Error
 	switch {
 	case t.Peer().Unauthorized || errors.Is(err, scram.ErrRefused) || isCondition(err, amqp.ErrCondUnauthorizedAccess):
@@ -184,6 +185,7 @@ func (d *dialer) socket(ctx context.Context, e endpoint.Endpoint) (net.Conn, err
 		return secured, nil
 	}
 	_ = socket.Close()
+	err = escapedWhole(err) // it may repeat the names in a certificate
 	// A plain port answers with its own header, hangs up, or waits for more. It sends no TLS alert.
 	var op *net.OpError
 	alert := errors.As(err, &op) && op.Op == "remote error"

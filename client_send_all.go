@@ -105,7 +105,7 @@ func (k *connection) sendAll(ctx context.Context, p Producer, ms []*Message, res
 type partialError struct{ first error }
 
 func (e *partialError) Error() string {
-	return "amqpjms: some messages may have arrived; " + e.first.Error()
+	return "amqpjms: some messages may have arrived; " + escaped(e.first).Error()
 }
 func (e *partialError) As(target any) bool { return errors.As(e.first, target) }
 func (e *partialError) Is(target error) bool {

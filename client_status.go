@@ -51,7 +51,7 @@ func (c *Client) Status() Status {
 	s.Sent, s.NotSent, s.Unknown = c.sends.sent.Load(), c.sends.notSent.Load(), c.sends.unknown.Load()
 	down := context.Cause(c.life)
 	if down == nil && k.lost() {
-		down = fmt.Errorf("amqpjms: not connected: %w", cmp.Or(outage, k.lossError()))
+		down = fmt.Errorf("amqpjms: not connected: %w", escaped(cmp.Or(outage, k.lossError())))
 	}
 	var errs []error
 	for _, m := range consumers {
@@ -105,7 +105,7 @@ func (m *monitor) status() ConsumerStatus {
 		r.describe(&s)
 	}
 	if s.Err != nil {
-		s.Err = fmt.Errorf("amqpjms: consume from %s: %w", quoteDestination(m.from.Destination), s.Err)
+		s.Err = fmt.Errorf("amqpjms: consume from %s: %w", quoteDestination(m.from.Destination), escaped(s.Err))
 	}
 	return s
 }

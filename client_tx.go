@@ -74,7 +74,7 @@ func (c *Client) Transact(ctx context.Context, f func(*Tx) error) error {
 }
 
 func notCommitted(err error) error {
-	return ErrNotSent.mark(fmt.Errorf("amqpjms: transaction not committed: %w", err))
+	return ErrNotSent.mark(fmt.Errorf("amqpjms: transaction not committed: %w", escaped(err)))
 }
 
 // transactingConnection waits for a connection, which must support transactions.

@@ -147,7 +147,7 @@ func (l *lane) declare(ctx context.Context) error {
 	if isCondition(err, amqp.ErrCondNotImplemented, amqp.ErrCondNotAllowed, amqp.ErrCondUnauthorizedAccess) && !errors.As(err, new(*amqp.ConnError)) {
 		err = ErrUnsupported.mark(err)
 	}
-	return fmt.Errorf("declare: %w", err)
+	return fmt.Errorf("declare: %w", escaped(err))
 }
 
 // ping returns nil when the broker has answered a new question. It has then read all that was written
@@ -191,7 +191,7 @@ func (l *lane) commit(ctx context.Context, mayFailLate bool) verdict {
 	case v.fate == fateSent:
 		return v
 	case errors.Is(err, errLinkEnded): // not wrapped, since accepted inputs rule out another try
-		return fateRolledBack.because(fmt.Errorf("commit: %v", err))
+		return fateRolledBack.because(fmt.Errorf("commit: %v", escaped(err)))
 	case v.fate == fateRefused:
 		return fateRolledBack.because(fmt.Errorf("%w: %w", errCommitRefused, err))
 	case v.fate == fateKept:
@@ -232,7 +232,7 @@ func (k *connection) checkTransactions(ctx context.Context) error {
 		defer l.release(func() {})
 		err = l.coordinator.await(k.ctx)
 		if err != nil && !k.lost() && (failsForGood(err, false) || isCondition(err, amqp.ErrCondNotAllowed, amqp.ErrCondPreconditionFailed)) {
-			err = ErrUnsupported.mark(fmt.Errorf("amqpjms: the peer offers no transactions: %w", err))
+			err = ErrUnsupported.mark(fmt.Errorf("amqpjms: the peer offers no transactions: %w", escaped(err)))
 		}
 		return true, err
 	})

@@ -64,7 +64,7 @@ func (r *workRun) lose(err error) {
 func (r *workRun) releaseRest(ctx context.Context) error {
 	r.mu.Lock()
 	overrun := func(what string, n int) {
-		r.end = errors.Join(r.end, ErrGraceOverrun.mark(fmt.Errorf("amqpjms: workers: %s after the grace of %v: %d", what, r.Grace, n)))
+		r.end = errors.Join(escaped(r.end), ErrGraceOverrun.mark(fmt.Errorf("amqpjms: workers: %s after the grace of %v: %d", what, r.Grace, n)))
 	}
 	if n := r.active.Load() - 1; n > 0 {
 		r.cancelHandlers()
