@@ -160,8 +160,9 @@ func kindOfWords(words string) DestinationKind {
 // temporary destinations, which the peer generates.
 //
 // For a peer with percent-encoded names, it also converts bare names, as in the reply-to of AMQP
-// 0-9-1 clients, and addresses of RabbitMQ 3. An unknown kind, a missing name and invalid UTF-8 are
-// errors, of type *[ValueError].
+// 0-9-1 clients, and addresses of RabbitMQ 3. There a topic whose name starts with /exchanges/ is the
+// address of an exchange. An unknown kind, a missing name and invalid UTF-8 are errors, of type
+// *[ValueError].
 func (p Peer) Address(d Destination) (string, error) {
 	switch {
 	case d.IsZero():
@@ -185,7 +186,8 @@ func (p Peer) Address(d Destination) (string, error) {
 		return "", err
 	}
 	switch {
-	case strings.HasPrefix(d.Name, prefix): // or no prefix
+	case strings.HasPrefix(d.Name, prefix), // or no prefix
+		d.Kind == Topic && p.isExchange(d.Name):
 		return p.replyAddress(d.Name, d.Kind), nil
 	case p.PercentEncoded:
 		return prefix + percentEncoded(d.Name), nil
@@ -201,6 +203,11 @@ const (
 	queueV1     = "/queue/"
 	amqQueueV1  = "/amq/queue/"
 )
+
+// isExchange reports whether the peer reads an address as that of an exchange, with or without a key.
+func (p *Peer) isExchange(address string) bool {
+	return p.PercentEncoded && strings.HasPrefix(address, exchangesV2)
+}
 
 // replyAddress converts an address for the peer. If the peer has percent-encoded names, a bare name
 // gets its prefix, format v1 becomes v2, and the rest is encoded. Otherwise it does not change.
@@ -282,7 +289,8 @@ const upperHex = "0123456789ABCDEF"
 // Destination returns the destination of an address at the peer. If kind is unknown, the longest
 // matching prefix decides, then fallback, and then it is a queue. The name has no prefix and is
 // percent-decoded if the peer encodes names. [Peer.Address] converts it back, or returns an error
-// if the address is empty or not valid UTF-8.
+// if the address is empty or not valid UTF-8. An exchange of RabbitMQ 4 counts as a topic's prefix, but
+// stays in the name unless it is that of the peer's topics.
 //
 // At ActiveMQ Classic the prefix overrides the kind, which that broker leaves as it was when it
 // moves a message, as from a virtual topic to a queue. Elsewhere the kind decides, as in Qpid JMS.
@@ -298,6 +306,8 @@ func (p *Peer) destination(address string, kind, fallback DestinationKind) (_ De
 		case k.valid() && (!kind.valid() || k.IsTopic() != kind.IsTopic()): // a prefix does not tell what is temporary
 			kind = k
 		case kind.valid():
+		case p.isExchange(address):
+			kind = Topic
 		case fallback.valid():
 			kind = fallback
 		default:
@@ -316,7 +326,8 @@ func (p *Peer) destination(address string, kind, fallback DestinationKind) (_ De
 		}
 	}
 	// Keep the address if the name would give a different one.
-	if !stripped || name == "" || strings.HasPrefix(name, prefix) || p.PercentEncoded && percentEncoded(name) != rest {
+	if !stripped || name == "" || strings.HasPrefix(name, prefix) || p.PercentEncoded && percentEncoded(name) != rest ||
+		kind == Topic && p.isExchange(name) {
 		kept = address
 	}
 	return kind, name, kept

@@ -364,3 +364,27 @@ func TestDestinationStringQuotes(t *testing.T) {
 		assert.Equal(t, want, d.String())
 	}
 }
+
+func TestAddressOfAnExchange(t *testing.T) {
+	for _, address := range []string{"/exchanges/shop/order.new", "/exchanges/shop", "/exchanges/shop/", "/exchanges/my%20shop/a%2Fb"} {
+		for _, annotated := range []DestinationKind{Topic, UnknownKind} {
+			received := RabbitMQ().Destination(address, annotated, Queue)
+			var flag, fromJSON Destination
+			require.NoError(t, flag.Set("topic://"+received.Name))
+			require.NoError(t, fromJSON.UnmarshalJSON([]byte(`"topic://`+received.Name+`"`)))
+			for _, d := range []Destination{received, received.Kind.Named(received.Name), flag, fromJSON} {
+				require.Equal(t, address, must(RabbitMQ().Address(d)), "%#v", d)
+			}
+		}
+	}
+	require.Equal(t, "/exchanges/my%20shop/a%2Fb", must(RabbitMQ().Address(Topic.Named("/exchanges/my shop/a/b"))))
+
+	// Other kinds, names and peers know no exchanges.
+	require.Equal(t, "/queues/%2Fexchanges%2Fe", must(RabbitMQ().Address(Queue.Named("/exchanges/e"))))
+	require.Equal(t, "/exchanges/amq.topic/%2Fqueues%2Fq", must(RabbitMQ().Address(Topic.Named("/queues/q"))))
+	require.Equal(t, "topic:///exchanges/e", must(ActiveMQ().Address(Topic.Named("/exchanges/e"))))
+	require.Equal(t, Queue, ActiveMQ().Destination("/exchanges/e", UnknownKind, Queue).Kind)
+
+	const key = "/exchanges/amq.topic/%2Fexchanges%2Fe"
+	require.Equal(t, Destination{Kind: Topic, Name: "/exchanges/e", Address: key}, RabbitMQ().Destination(key, Topic, Queue))
+}

@@ -143,3 +143,13 @@ func TestErrorsNameFlags(t *testing.T) {
 	const quoted = `queue "a\" (Producer.Peer)"`
 	assert.Equal(t, quoted+" (-peer)", inFlagTerms(quoted+" (Producer.Peer)"))
 }
+
+func TestSendToAnExchange(t *testing.T) {
+	addresses := make(chan string, 1)
+	b := &amqptest.Broker{Product: artemis, Outcome: func(address string, _ []byte) []byte {
+		addresses <- address
+		return amqptest.Accepted()
+	}}
+	succeeds(t, "", "send", "-peer=rabbitmq", serve(t, b), "topic:///exchanges/shop/order.new", "x")
+	require.Equal(t, "/exchanges/shop/order.new", <-addresses)
+}
