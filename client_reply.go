@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/Azure/go-amqp"
@@ -25,7 +26,7 @@ func (c *Client) Reply(ctx context.Context, request View, m *Message) error {
 	if err = c.report(p.Destination, v); !v.isGone(p.Destination) {
 		return err
 	}
-	c.logDroppedReply(ctx, err)
+	c.logDroppedReply(ctx, p.Destination, err)
 	return nil
 }
 
@@ -43,8 +44,18 @@ func (c *Client) answer(request View, m *Message) (Producer, Message, error) {
 	return Producer{Destination: a.Destination, Mode: request.DeliveryMode(), Priority: Some(uint8(request.Priority()))}, reply, nil
 }
 
-func (c *Client) logDroppedReply(ctx context.Context, err error) {
-	c.log.WarnContext(ctx, "amqpjms: reply dropped, the requester has left", "error", err)
+// logDroppedReply says no more than is known. Only a temporary destination must have ended with its requester.
+func (c *Client) logDroppedReply(ctx context.Context, to Destination, err error) {
+	why := "the requester has left"
+	switch {
+	case to.Kind == Queue && c.last().peer.isRabbitMQ() && strings.Contains(to.Name, "/"): // Spring AMQP writes EXCHANGE/KEY
+		why = "no queue has that name; the address of an exchange is /exchanges/NAME/KEY"
+	case to.Kind == Queue:
+		why = "no queue has that name: the reply-to is wrong, or " + why
+	case to.Kind == Topic:
+		why = "no queue takes it: the reply-to is wrong, or " + why
+	}
+	c.log.WarnContext(ctx, "amqpjms: reply dropped, "+why, "error", err)
 }
 
 // sendReply sends a reply, and keeps a requester that takes none from holding up all others. The time

@@ -136,7 +136,7 @@ func (r *txRoute) noteDoubts() {
 
 // dropReplies removes a unit's replies to a requester that has left.
 func (c *committer) dropReplies(ctx context.Context, u *txUnit, to Destination, v verdict) {
-	c.client.logDroppedReply(ctx, c.client.report(to, v))
+	c.client.logDroppedReply(ctx, to, c.client.report(to, v))
 	u.outputs = slices.DeleteFunc(u.outputs, func(o output) bool { return o.reply && o.to == to })
 	if u.input != nil { // for the next transaction, if it is crowded out of this one
 		u.input.outputs = u.outputs

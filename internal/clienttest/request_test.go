@@ -332,3 +332,20 @@ func TestClientReplyWaitsThroughOutage(t *testing.T) {
 		require.Equal(t, amqpjms.Status{Address: "127.0.0.1:5672", Reconnects: 1, Sent: 1}, g.Status())
 	})
 }
+
+// Only a temporary destination is known to have ended with its requester.
+func TestClientLogsWhyReplyIsDropped(t *testing.T) {
+	type row struct{ replyTo, want string }
+	withRigs(t, map[string]row{
+		"exchange and key of Spring": {"/queues/replies%2Fk", `reply dropped, no queue has that name; the address of an exchange is /exchanges/NAME/KEY"`},
+		"queue":                      {"/queues/replies", `reply dropped, no queue has that name: the reply-to is wrong, or the requester has left"`},
+		"exchange":                   {"/exchanges/replies/k", `reply dropped, no queue takes it: the reply-to is wrong, or the requester has left"`},
+	}, func(t *testing.T, g *rig, row row) {
+		g.answer(row.replyTo, amqptest.Answer{Refuse: "amqp:not-found"})
+		g.options.Peer = amqpjms.RabbitMQ()
+		g.dial()
+		request := &amqp.Message{Properties: &amqp.MessageProperties{MessageID: "ID:1", ReplyTo: &row.replyTo}, Value: privateBody}
+		require.NoError(t, g.echo(t.Context(), amqpjms.Consumer{Peer: g.options.Peer}.View(request, time.Now())))
+		require.Contains(t, g.logs.String(), row.want)
+	})
+}
