@@ -52,7 +52,8 @@ type ConsumeOptions struct {
 	Attached func()
 
 	// Link can add to the options of each attach: properties, filters, a source timeout. A change that
-	// would break a guarantee is an error.
+	// would break a guarantee is an error. An offset in a stream of RabbitMQ replaces the one at which the
+	// Client would resume; see docs/brokers.md.
 	Link func(*amqp.ReceiverOptions)
 }
 
@@ -135,10 +136,14 @@ func (c *Client) consume(ctx context.Context, from Consumer, o *ConsumeOptions, 
 	defer cancel()
 	defer context.AfterFunc(c.consuming, cancel)()
 
-	size, history := options.window(from), new(commitHistory)
+	size, history, position := options.window(from), new(commitHistory), new(streamPosition)
+	options.Link = position.resuming(options.Link)
 	err := c.attachUntilDone(running, c.life, throttle.Consumer, from, &options, m.report, func(k *connection, from Consumer, open *OpenConsumer) (bool, error) {
 		s := &consumption{client: c, conn: k, options: &options, workers: options.workers(from), canceled: ctx.Done(), monitor: m, window: size}
 		s.link = k.transport.Link(open.Receiver.LinkName())
+		if k.peer.hasStreams() {
+			s.stream = position
+		}
 		if h.transacts {
 			if err := k.checkTransactions(running); err != nil {
 				return errors.Is(err, ErrUnsupported) && !k.isPassingShortage(err), err

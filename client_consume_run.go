@@ -48,7 +48,8 @@ type consumption struct {
 	link      *transport.Link
 	window    *window.Window
 	monitor   *monitor
-	tx        *commitQueue // nil without transactions
+	tx        *commitQueue    // nil without transactions
+	stream    *streamPosition // nil at a peer without streams
 	stop      context.CancelCauseFunc
 	canceled  <-chan struct{}           // by the caller of Consume; derived contexts end a moment later
 	barrier   error                     // of a message that stays at the broker, and that no later one may overtake
@@ -66,7 +67,7 @@ func (s *consumption) run(ctx context.Context, link workSource, h handler) (done
 		HidesReleases: !peer.marksReleases(), CountsReleases: peer.countsReleases(), Miscounts: peer.miscountsCredit(),
 	})
 	setup := workSetup{
-		Workers: s.workers, policy: s, link: link, transport: s.link, tally: s.monitor.workTally,
+		Workers: s.workers, policy: s, link: link, transport: s.link, stream: s.stream, tally: s.monitor.workTally,
 		givesUp: true, marksTried: s.conn.mayRoute, batchWait: s.options.BatchWait, untilEmpty: s.options.UntilEmpty,
 		handle: func(ctx context.Context, part []*work) (Outcome, error) { return Accepted, h.call(ctx, s.conn, part) },
 	}
@@ -81,6 +82,7 @@ func (s *consumption) run(ctx context.Context, link workSource, h handler) (done
 		s.workers.Logger.WarnContext(ctx, "amqpjms: waiting for handlers before attaching again", "error", err)
 		await(ctx, &r.handlers)
 	}
+	s.stream.ended(err)
 	cause := context.Cause(ctx)
 	switch {
 	case errors.Is(cause, errTooLarge), errors.Is(cause, ErrUnsupported):

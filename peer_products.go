@@ -59,6 +59,9 @@ func (p *Peer) reordersReturned() bool { return p.isRabbitMQ() || p.Product == p
 // more messages for the link than it may send.
 func (p *Peer) miscountsCredit() bool { return p.Product == productActiveMQ }
 
+// hasStreams reports whether a queue of the peer may be a stream, whose consumer must keep its own position.
+func (p *Peer) hasStreams() bool { return p.isRabbitMQ() }
+
 // readsRejectionInfo reports whether the peer takes a dead letter's reason from the rejection's info.
 func (p *Peer) readsRejectionInfo() bool { return p.Product == productServiceBus }
 

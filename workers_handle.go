@@ -181,6 +181,9 @@ func (r *workRun) conclude(j *job) *job {
 		}
 		rest = rest[n:]
 	}
+	if err == nil {
+		r.stream.settled(j.part)
+	}
 	r.mu.Lock()
 	defer r.unlock()
 	r.measure(j.part, r.vacate(j))

@@ -47,6 +47,7 @@ type workSetup struct {
 	// Only a Client sets the fields below.
 	transport  *transport.Link // the same link, below go-amqp
 	tx         workCommitter   // nil without transactions
+	stream     *streamPosition // nil at a peer without streams
 	givesUp    bool            // a group continues after any outcome, even if the message comes back
 	marksTried bool            // a tried message returns as modified, since a router tells the sender that a released one was not delivered
 	batchWait  time.Duration
@@ -235,6 +236,7 @@ func (r *workRun) receive(ctx context.Context) {
 func (r *workRun) take(m *amqp.Message) {
 	w := &work{message: m, arrived: time.Now()}
 	w.view, w.err = r.policy.view(m)
+	r.stream.arrived(w, r.Consumer.PreSettled)
 	if w.sum = fingerprint(r.tally.seed, w.view); w.err == nil {
 		w.key, w.err = r.key(w.view)
 	}

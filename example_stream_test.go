@@ -1,0 +1,39 @@
+package amqpjms_test
+
+import (
+	"context"
+	"log"
+	"os"
+	"os/signal"
+	"sync/atomic"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+)
+
+// A consumer reads a stream of RabbitMQ from its beginning.
+func ExampleClient_Consume_stream() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stop()
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(context.Background())
+
+	var delivered atomic.Bool
+	options := &amqpjms.ConsumeOptions{Link: func(o *amqp.ReceiverOptions) {
+		if !delivered.Load() { // from then on, the Client knows where to resume
+			o.Filters = append(o.Filters, amqp.NewLinkFilter("rabbitmq:stream-offset-spec", 0, "first"))
+		}
+	}}
+	events := amqpjms.Consumer{Destination: amqpjms.Queue.Named("events")}
+	err = client.Consume(ctx, events, options, func(ctx context.Context, v amqpjms.View) error {
+		delivered.Store(true)
+		log.Println(v.Annotation("x-stream-offset"))
+		return nil
+	})
+	if err != nil {
+		log.Print(err)
+	}
+}
