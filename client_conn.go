@@ -281,6 +281,9 @@ func (k *connection) receive(ctx context.Context, use throttle.Use, from Consume
 			limited, cancel := context.WithTimeout(wanted, connectLimit)
 			defer cancel()
 			err := k.attach(limited, func(ctx context.Context) error { return o.attach(ctx, l, options) })
+			if err == nil && from.Browse && k.transport.Link(o.Receiver.LinkName()).Mixed() { // before any credit
+				err = ErrUnsupported.because("the peer answers with the settle mode mixed, as routers do, and a router can turn a browser into a consumer (Consumer.Browse)")
+			}
 			if err == nil && options.OnDeliveryStateChanged != nil {
 				k.transport.Link(o.Receiver.LinkName()).MarkTracked()
 			}

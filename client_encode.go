@@ -3,8 +3,10 @@ package amqpjms
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -24,7 +26,7 @@ func forwardEncoder(ctx context.Context, to Destination, v View) encoder {
 	return func(k *connection, dst []byte) ([]byte, error) {
 		b, err := v.appendForward(dst, k.peer, to, time.Now())
 		if err != nil {
-			return dst, err
+			return dst, withClientPeer(err, "(Forwarder.To)")
 		}
 		encoded := b[len(dst):]
 		if k.detected.dropsDelayed(to) && (isDelayed(encoded) || k.hasOwnSchedule(encoded)) {
@@ -49,7 +51,7 @@ func (k *connection) encode(ctx context.Context, dst []byte, p Producer, m *Mess
 	p.Peer = k.peer
 	s, err := p.Stamp(now, NewID())
 	if err != nil {
-		return dst, Stamp{}, err
+		return dst, Stamp{}, withClientPeer(err, "(Producer.Peer)")
 	}
 	s.MessageID = cmp.Or(m.MessageID, s.MessageID)
 	own := *m
@@ -107,6 +109,17 @@ func withJMSTypes(properties []Entry) []Entry {
 func withConvertedTypes(err error) error {
 	if e, ok := err.(*ValueError); ok && e.Err == errPropertyType {
 		return invalid(e.What, e.Value, "want "+convertedTypes)
+	}
+	return err
+}
+
+// withClientPeer makes an error for what the peer lacks name the field that a user of a Client can set,
+// instead of one that the Client has set.
+func withClientPeer(err error, field string) error {
+	if e, ok := err.(*ValueError); ok && errors.Is(e, ErrUnsupported) {
+		if why, found := strings.CutSuffix(e.Err.Error(), field); found {
+			return &ValueError{What: e.What, Value: e.Value, Err: ErrUnsupported.because(why + "(ClientOptions.Peer)")}
+		}
 	}
 	return err
 }

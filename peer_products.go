@@ -177,3 +177,7 @@ func (p *Peer) mayHaveCommitted(e *amqp.Error) bool {
 func (p *Peer) saysRoomIsBack(e *amqp.Error) bool {
 	return p.Product == productActiveMQ && e != nil && strings.Contains(e.Description, "Send transaction completed while waiting for space")
 }
+
+// needsSessionFilter reports whether the peer refuses a consumer with amqp:not-allowed if the queue has
+// sessions, and the link names none.
+func (p *Peer) needsSessionFilter() bool { return p.Product == productServiceBus }

@@ -113,9 +113,9 @@ func rabbitMQ() habits {
 		returnsBehind: true, countsReleases: true, releasesUnroutable: true, rejectsPartly: true, lacksTransactions: true}
 }
 
-// router has a broker behind it, which has the queues and the coordinator. It leaves off
-// passesTransactionalState and settlesMixed, which the Client cannot take yet.
+// router has a broker behind it, which has the queues and the coordinator.
 func router() habits {
 	return habits{name: "a router", product: "qpid-dispatch-router", sessions: 32768, whenFull: withholdsCredit,
-		rejectsPartly: true, ignoresTransactionalState: true, passesOutcomes: true, answersDrainsItself: true}
+		rejectsPartly: true, ignoresTransactionalState: true, passesOutcomes: true, answersDrainsItself: true,
+		passesTransactionalState: true, settlesMixed: true}
 }

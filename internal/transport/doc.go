@@ -29,6 +29,10 @@
 // From the peer:
 //   - An extended frame header is removed, as go-amqp cannot skip it.
 //   - An attach loses its max-message-size, against which go-amqp would count the envelope.
+//   - The sender settle mode mixed becomes the mode that a receiver asked for, as go-amqp would close the
+//     link. See [Link.Mixed].
+//   - A transfer loses its state, and so does a disposition in a transaction that is not its link's.
+//     A router passes these on, and go-amqp would end the connection.
 //   - A link's flow without link-credit gets the current one, as go-amqp's sender would panic.
 //   - An aborted delivery becomes a settled ticket, as go-amqp would not count its credit.
 //   - Every detach is closing, as after any other the link hangs in go-amqp.

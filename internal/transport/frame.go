@@ -43,6 +43,7 @@ const (
 	attachName       = 0
 	attachHandle     = 1
 	attachRole       = 2 // true for a receiver
+	attachSendMode   = 3 // the sender's settle mode
 	attachSource     = 5
 	attachCount      = 9
 	attachMaxMessage = 10

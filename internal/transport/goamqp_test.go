@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/stretchr/testify/require"
 )
 
@@ -125,6 +126,19 @@ func TestGoAMQP(t *testing.T) {
 			require.True(d.t, d.settles(r, 0))
 			state, _ := d.last(performDisposition).composite(dispositionState)
 			return state == stateTransactional
+		},
+		"received transfer in a transaction": func(d *duet) bool {
+			r := d.receiver()
+			d.say(transfer(0, no, no, null, list(stateTransactional, someTxn)) + someMessage)
+			return d.receives(r)
+		},
+		"settle mode mixed": func(d *duet) bool {
+			result := start(func() error {
+				_, err := d.session.NewReceiver(d.t.Context(), "q", &amqp.ReceiverOptions{Name: "n", RequestedSenderSettleMode: amqp.SenderSettleModeSettled.Ptr()})
+				return err
+			})
+			d.say(list(performAttach, linkName, u(0), no, "5002", null, list(terminusSource, null), null, null, null, u(0)))
+			return <-result == nil
 		},
 		"outcomes": func(d *duet) bool {
 			d.sender()

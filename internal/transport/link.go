@@ -8,12 +8,16 @@ import (
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
+// modeMixed is the sender settle mode that lets the sender choose for each message [amqp 2.8.2].
+const modeMixed = 2
+
 // A Link is a link that go-amqp has attached.
 type Link struct {
 	conn     *Conn
 	session  *session
 	name     string
 	receives bool
+	sendMode uint32 // the sender settle mode that go-amqp has asked for
 	arriving uint32 // the delivery-id of the last received transfer; only the reader uses it
 
 	deliveries              atomic.Uint64
@@ -25,6 +29,7 @@ type Link struct {
 	changed    chan struct{} // if not nil, wake closes it
 	maxMessage uint64
 	kept       bool // its source is durable, so no closing detach goes out
+	mixed      bool // see Mixed
 	sealed     bool
 	credit     allowance // of a sender
 	midway     bool      // go-amqp has written only a part of a sender's message
@@ -43,7 +48,7 @@ func (c *Conn) attach(f *frame) {
 	if s == nil {
 		return
 	}
-	l := &Link{conn: c, session: s, name: f.text(attachName), receives: f.flag(attachRole)}
+	l := &Link{conn: c, session: s, name: f.text(attachName), receives: f.flag(attachRole), sendMode: f.number(attachSendMode, modeMixed)}
 	if f.has(attachSource) {
 		source := wire.NewReader(f.fields[attachSource])
 		source.Descriptor()
@@ -67,6 +72,9 @@ func (c *Conn) attached(f *frame) {
 		c.in.links[f.link(attachHandle)], l.firstCount = l, f.number(attachCount, 0)
 		l.received.Store(l.firstCount)
 		l.tracked = f.number(attachSettleMode, 0) != 0
+		if l.mixed = f.number(attachSendMode, modeMixed) == modeMixed; l.mixed && l.receives && l.sendMode != modeMixed {
+			f.set(attachSendMode, wire.AppendUbyte(nil, uint8(l.sendMode)))
+		}
 		if f.has(attachMaxMessage) {
 			r := wire.NewReader(f.fields[attachMaxMessage])
 			l.maxMessage = r.Ulong()
@@ -147,6 +155,14 @@ func (l *Link) wake() {
 // PreSettles reports whether the peer has sent a settled message on the link, which it will not deliver
 // again. That is known before go-amqp hands out the message.
 func (l *Link) PreSettles() bool { return l.preSettles.Load() }
+
+// Mixed reports whether the peer has answered with the sender settle mode mixed. To go-amqp, a receiver has
+// the mode that it asked for.
+func (l *Link) Mixed() bool {
+	l.conn.mu.Lock()
+	defer l.conn.mu.Unlock()
+	return l.mixed
+}
 
 // MaxMessage returns the peer's max-message-size, or 0 for none. go-amqp does not learn it.
 func (l *Link) MaxMessage() uint64 {

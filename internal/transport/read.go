@@ -94,6 +94,7 @@ func (c *Conn) incoming(f *frame, prefix []byte) []byte {
 	switch f.code {
 	case performTransfer:
 		c.moved.Add(uint64(len(f.payload)))
+		dropState(f)
 		return c.envelop(f, prefix)
 	case performDisposition:
 		c.plainOutcome(f)

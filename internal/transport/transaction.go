@@ -9,8 +9,8 @@ import (
 
 // go-amqp has no transactions [amqp 4]. To it, a coordinator is a plain sender, and declare and
 // discharge are plain messages. This file has the translations that make up the difference. Only a call
-// of Coordinate or Enlist switches them on, so no text of a user or a peer can. They need each link to
-// have a session of its own.
+// of Coordinate or Enlist puts a link in a transaction, so no text of a user or a peer can. Each link needs
+// a session of its own.
 
 // Descriptors [amqp 3.4.2] [amqp 3.5.4] [amqp 4.5].
 const (
@@ -161,14 +161,20 @@ func (c *Conn) enlistAcceptance(f *frame) {
 	}
 }
 
-// plainOutcome turns the state in a disposition of the peer into an outcome that go-amqp knows.
-func (c *Conn) plainOutcome(f *frame) {
-	if !c.transacts.Load() {
-		return
+// dropState removes the state of a received transfer. A router leaves the sender's transaction there, which
+// means nothing to the receiver, and which go-amqp cannot decode.
+func dropState(f *frame) {
+	if f.has(transferState) {
+		f.set(transferState, wire.AppendNull(nil))
 	}
+}
+
+// plainOutcome turns the state in a disposition of the peer into an outcome that go-amqp knows. A
+// transactional state can come on any connection, as a router passes on that of a consumer.
+func (c *Conn) plainOutcome(f *frame) {
 	f.findFields()
 	code, fields := f.composite(dispositionState)
-	if code != stateDeclared && code != stateTransactional && code != stateAccepted {
+	if code != stateTransactional && (!c.transacts.Load() || code != stateDeclared && code != stateAccepted) {
 		return
 	}
 	c.mu.Lock()
