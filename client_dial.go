@@ -77,12 +77,16 @@ func (d *dialer) configure(first string, o ClientOptions) error {
 	return checkText("client id", o.ClientID)
 }
 
-// addURL adds the endpoints of a URL to d, and its client id to o.
+// addURL adds the endpoints of a URL to d, and its client id and idle timeout to o.
 func (d *dialer) addURL(text string, o *ClientOptions) error {
 	found, err := endpoint.Parse(text)
 	for _, e := range found {
 		if o.ClientID = cmp.Or(o.ClientID, e.ClientID); e.ClientID != "" && e.ClientID != o.ClientID {
 			return errors.New("jms.clientID differs from ClientOptions.ClientID, or from that of another URL")
+		}
+		idle := cmp.Or(o.Conn.IdleTimeout, e.IdleTimeout)
+		if o.Conn.IdleTimeout = idle; e.IdleTimeout != 0 && max(e.IdleTimeout, 0) != max(idle, 0) {
+			return errors.New("amqp.idleTimeout differs from ClientOptions.Conn.IdleTimeout, or from that of another URL")
 		}
 		if name := o.Conn.HostName; name != "" {
 			if own := cmp.Or(e.VirtualHost, e.HostName, name); own != name && rabbitPrefix+own != name {
@@ -90,8 +94,11 @@ func (d *dialer) addURL(text string, o *ClientOptions) error {
 			}
 			e.HostName = name
 		}
+		if len(d.endpoints) > 0 {
+			e.Inherit(d.endpoints[0])
+		}
+		e.DropEmptyUser()
 		d.endpoints = append(d.endpoints, e)
-		d.endpoints[len(d.endpoints)-1].Inherit(d.endpoints[0])
 	}
 	return err
 }

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 )
 
@@ -23,6 +24,7 @@ type Endpoint struct {
 	HostName    string // for the open frame, exactly as the user gave it
 	Alias       string // for the open frame, as a redirect suggests it
 	ClientID    string
+	IdleTimeout time.Duration // 0 if the URL has none, and negative for no limit
 
 	user func() *url.Userinfo // a function, so that no printing can reach the password
 }
@@ -53,7 +55,11 @@ func (e Endpoint) URL() string {
 		u.Scheme = "amqps"
 	}
 	path := strings.ReplaceAll(url.QueryEscape(e.VirtualHost), "+", "%20")
-	return u.String() + "/" + path + "?" + url.Values{optionClientID: {e.ClientID}, optionHostName: {e.HostName}}.Encode()
+	query := url.Values{optionClientID: {e.ClientID}, optionHostName: {e.HostName}}
+	if e.IdleTimeout != 0 {
+		query.Set(optionIdleTimeout, strconv.FormatInt(e.IdleTimeout.Milliseconds(), 10))
+	}
+	return u.String() + "/" + path + "?" + query.Encode()
 }
 
 // Inherit gives e what it lacks of the first endpoint of its list. A password stays with its scheme.
@@ -63,6 +69,14 @@ func (e *Endpoint) Inherit(first Endpoint) {
 	}
 	if e.VirtualHost == "" && e.HostName == "" {
 		e.VirtualHost, e.HostName = first.VirtualHost, first.HostName
+	}
+}
+
+// DropEmptyUser makes e anonymous if both its user and its password are empty, as in Qpid JMS. Call
+// it after Inherit, or e would get the password of another broker.
+func (e *Endpoint) DropEmptyUser() {
+	if password, _ := e.User().Password(); e.User().Username()+password == "" {
+		e.user = nil
 	}
 }
 

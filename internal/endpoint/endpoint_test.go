@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
+	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -24,6 +25,9 @@ func describe(all ...Endpoint) string {
 			if f[1] != "" {
 				line += " " + f[0] + "=" + f[1]
 			}
+		}
+		if e.IdleTimeout != 0 {
+			line += " idle=" + e.IdleTimeout.String()
 		}
 		lines = append(lines, line)
 	}
@@ -49,6 +53,29 @@ func validURLs() map[string]string {
 		"failover:(amqp://a?amqp.vhost=v,amqp://b)?jms.clientID=c": "a:5672 name=v id=c | b:5672 id=c",
 		"failover:(amqp://a)?failover.nested.amqp.vhost=v":         "a:5672 name=v",
 		"failover:(amqp://a)?jms.username=u&jms.password=+%2B=)":   "a:5672 user=u password= +=)",
+
+		"amqp://a:5672/;amqp://b:5672/":           "a:5672 | b:5672",
+		"amqp://a/ amqp://b/\r\n\tAMQPS://c":      "a:5672 | b:5672 | c:5671 TLS",
+		"amqp://a/v | amqp://b/\u00a0amqp://c":    "a:5672 path=v | b:5672 | c:5672",
+		"amqp://a/;;\n\ufeffamqp://b/;":           "a:5672 | b:5672",
+		"failover:(amqp://a/;amqp://u:p;q@b)":     "a:5672 | b:5672 user=u password=p;q",
+		"amqp://a?jms.clientID=c amqp://b":        "a:5672 id=c | b:5672",
+		"amqp://h/a;b c|":                         "h:5672 path=a;b c|",
+		"amqp://a/v;,amqp://b/w;":                 "a:5672 path=v; | b:5672 path=w;",
+		"amqp://u@h?jms.password=a;x://y":         "h:5672 user=u password=a;x://y",
+		"amqp://u@a?jms.password=p;;amqp://b":     "a:5672 user=u password=p; | b:5672",
+		"\ufeffamqp://h":                          "h:5672",
+		"\u00ef\u00bb\u00bfamqp://h":              "h:5672",
+		"\u200b failover:(amqp://h)":              "h:5672",
+		"\ufeffEndpoint=sb://h/":                  "h:5671 TLS",
+		"amqp://h?amqp.idleTimeout=120000":        "h:5672 idle=2m0s",
+		"amqp://h?amqp.idleTimeout=0":             "h:5672 idle=-1ms",
+		"amqp://h:1?jms.username=me@corp.example": "h:1 user=me@corp.example",
+		"amqp://h?jms.password=":                  "h:5672",
+
+		"failover:(amqp://a)?failover.maxReconnectAttempts=-1&failover.randomize=false": "a:5672",
+		"failover:(amqp://u@a)?jms.password=p@q&randomize=False":                        "a:5672 user=u password=p@q",
+		"failover:(amqps://a)?failover.nested.transport.verifyHost=true":                "a:5671 TLS",
 
 		"Endpoint=sb://h/;SharedAccessKeyName=app;SharedAccessKey=ab+c/d=": "h:5671 TLS user=app password=ab+c/d=",
 		"entitypath=q; endpoint=sb://h;UseDevelopmentEmulator=true;":       "h:5672",
@@ -79,10 +106,38 @@ func invalidURLs() map[string]string {
 		"(amqp://a,amqp://b)":          "failover:(URL,URL)",
 		"amqp://h?failover.randomize=": "remove it",
 
+		"amqp://a/;tcp://b":                 "AMQP port",
+		"amqp://a/ & amqp://b":              "commas between",
+		"\u201camqp://u:hunter2@h\u201d":    "without quotes",
+		"\u00abamqp://h\u00bb":              "without quotes",
+		"`amqp://h`":                        "without quotes",
+		"<amqp://h>":                        "without quotes",
+		`amqp\://u\:hunter2@h\:5672`:        "backslashes",
+		`amqp://h\:5672`:                    "backslashes",
+		`amqp:\/\/h`:                        "backslashes",
+		`amqp://h?jms.clientID\=c`:          "backslashes",
+		`Endpoint\=sb\://h/`:                "backslashes",
+		"amqp://a,\\\n amqp://b":            "backslashes",
+		"amqp://h\u200b":                    "invisible",
+		"\xff\xfe/\x00/\x00h\x00":           "UTF-16",
+		"amqp%3A%2F%2Fu%3Ahunter2%40h":      "as a whole",
+		"broker.url=amqp://u:hunter2@h":     "before its scheme",
+		"URL=amqp://u:hunter2@h":            "before its scheme",
+		"amqp://h?randomize=true":           "only false",
+		"amqp://h?transport.trustAll=true":  "only false",
+		"amqp://h?amqp.idleTimeout=30s":     "milliseconds",
+		"amqp://h?jms.clientID=hunter2@h":   "percent-encode",
+		"amqp://h?jms.username=u:hunter2@h": "percent-encode",
+
+		"amqp://h?jms.clientID=c&amp;amqp.vhost=v":           "&amp;",
+		"amqp://u:1?jms.username=hunter2@h:5672":             "percent-encode",
+		"amqp://u:1?hunter2=&jms.username=a@h":               "percent-encode",
+		"amqp://u@h?jms.password=a&randomize=false&hunter2=": "after the password",
+
 		"amqp://h?jms.password=hunter2":                  "without a user",
 		"amqp://u:p@h?jms.password=hunter2":              "contradicts",
 		"amqp://u@h?jms.password=a&hunter2=":             "after the password",
-		"amqp://u@h?jms.password=a&amqp.idleTimeout=1":   "option amqp.idleTimeout",
+		"amqp://u@h?jms.password=a&amqp.drainTimeout=1":  "option amqp.drainTimeout",
 		"amqp://u@h?jms.clientID=a;jms.password=hunter2": "& before",
 		"Endpoint=sb://h/;hunter2=":                      "part 2",
 		"Endpoint=sb://h/SharedAccessKey=hunter2":        "want Endpoint=",
@@ -136,7 +191,7 @@ func FuzzParse(f *testing.F) {
 
 // A password that is not encoded appears in no error, and in nothing printable of an Endpoint.
 func FuzzParseHidesPassword(f *testing.F) {
-	for _, before := range []string{"", "1/", "1?", "#", "@", ",", ")?", "&", ";", "%", ",//", "1,//"} {
+	for _, before := range []string{"", "1/", "1?", "#", "@", ",", ")?", "&", ";", "%", ",//", "1,//", "1;", "1 ", "1;//", "@&", "&randomize=false&"} {
 		for _, after := range []string{"", "=", "/", ",//", "=,//"} {
 			f.Add(before, after)
 		}
@@ -157,6 +212,14 @@ func FuzzParseHidesPassword(f *testing.F) {
 			require.NotContains(t, fmt.Sprintf("%#v %v", all, err), "hunter2", fmt.Sprintf(form, password))
 		}
 	})
+}
+
+// A program that imports the library pays nothing for regular expressions, in size or at its start.
+func TestLibraryDoesNotLinkRegexp(t *testing.T) {
+	out, err := exec.Command("go", "list", "-deps", "../..").Output()
+	require.NoError(t, err)
+	require.Contains(t, string(out), "internal/endpoint")
+	require.NotContains(t, strings.Fields(string(out)), "regexp")
 }
 
 func TestRedirect(t *testing.T) {

@@ -5,35 +5,38 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
-	"regexp"
 	"strings"
-	"unicode/utf8"
+	"unicode"
 )
 
-// The options of Qpid JMS that a URL may have.
+// A refusal is an error that can be a constant.
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
+
 const (
-	optionClientID = "jms.clientID"
-	optionUser     = "jms.username"
-	optionPassword = "jms.password"
-	optionHostName = "amqp.vhost"
+	errSyntax refusal = "want amqp://[USER:PASSWORD@]HOST[:PORT][/VHOST] or amqps://, with user, password and virtual host percent-encoded"
+	errScheme refusal = "unsupported scheme: want amqp:// or amqps://, with the broker's AMQP port (tcp:// and ssl:// are for other protocols)"
+	errAt     refusal = "has @ in its path or query, or #: percent-encode the user, the password and the values of options"
+	errJoined refusal = "has another URL in its path: put commas between URLs"
 )
 
-var (
-	errSyntax = errors.New("want amqp://[USER:PASSWORD@]HOST[:PORT][/VHOST] or amqps://, with user, password and virtual host percent-encoded")
-	errScheme = errors.New("unsupported scheme: want amqp:// or amqps://, with the broker's AMQP port (tcp:// and ssl:// are for other protocols)")
-	errAt     = errors.New("has @ in its path or query, or #: percent-encode the user, the password and the values of options")
+const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 
-	nextURL    = regexp.MustCompile(`,\s*[A-Za-z+]+://`) // any other comma is in a password, or between hosts
-	firstKey   = regexp.MustCompile(`^[A-Za-z]+\s*=`)
-	optionName = regexp.MustCompile(`^[A-Za-z][\w.-]{0,79}$`)
-	qpidName   = regexp.MustCompile(`^(jms|amqp|transport|failover|provider)\.`)
-)
-
-// Parse returns the endpoints, at least one, of a URL, a list of URLs or hosts with commas, Qpid JMS's
+// Parse returns the endpoints, at least one, of a URL, a list of URLs or hosts, Qpid JMS's
 // failover:(URL,URL), or a connection string of Azure Service Bus.
 func Parse(text string) ([]Endpoint, error) {
-	text = strings.TrimSpace(text)
-	if firstKey.MatchString(text) {
+	all, err := parse(text)
+	if err != nil {
+		return nil, explain(text, err)
+	}
+	return all, nil
+}
+
+func parse(text string) ([]Endpoint, error) {
+	const latin1Mark = "\u00ef\u00bb\u00bf" // a byte order mark in a file that was read as ISO 8859-1
+	text = strings.TrimSpace(strings.TrimLeftFunc(strings.TrimPrefix(text, latin1Mark), isBlank))
+	if key, _, ok := strings.Cut(text, "="); ok && consistsOf(strings.TrimSpace(key), letters) {
 		return parseConnectionString(text)
 	}
 	list, shared, err := cutFailover(text)
@@ -41,11 +44,7 @@ func Parse(text string) ([]Endpoint, error) {
 		return nil, err
 	}
 	var all []Endpoint
-	for more := true; more; {
-		one, comma := list, nextURL.FindStringIndex(list)
-		if more = comma != nil; more {
-			one, list = list[:comma[0]], list[comma[0]+1:]
-		}
+	for _, one := range split(list) {
 		found, err := parseURL(strings.TrimSpace(one), maps.Clone(shared))
 		if err != nil {
 			return nil, err
@@ -53,6 +52,66 @@ func Parse(text string) ([]Endpoint, error) {
 		all = append(all, found...)
 	}
 	return all, nil
+}
+
+// consistsOf reports whether text is not empty and has only the given characters.
+func consistsOf(text, characters string) bool {
+	return text != "" && strings.Trim(text, characters) == ""
+}
+
+// isBlank reports whether r is white space, or invisible like a byte order mark.
+func isBlank(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) }
+
+func isSeparator(r rune) bool { return isBlank(r) || r == ',' || r == ';' || r == '|' }
+
+// split returns the URLs of a list. A separator counts only before a scheme: any other is between
+// hosts, or in a password or virtual host.
+func split(list string) (urls []string) {
+	onlyCommas, start := true, 0
+	for at := 0; ; at += len("://") {
+		n := strings.Index(list[at:], "://")
+		if n < 0 {
+			break
+		}
+		at += n
+		before := strings.TrimRight(list[start:at], letters+"+")
+		scheme := list[start+len(before) : at]
+		one := strings.TrimRightFunc(before, isBlank)
+		switch {
+		case scheme == "" || one == "" || strings.TrimRightFunc(before, isSeparator) == before:
+			continue
+		case strings.HasSuffix(one, ","):
+			one = one[:len(one)-1]
+		case !strings.Contains(one, "?") && endsWithWord(one):
+			continue // such as "or", which must not become a virtual host
+		case !strings.Contains(one, "?"):
+			one, onlyCommas = strings.TrimRightFunc(one, isSeparator), false
+		case !new(Endpoint).setScheme(scheme):
+			continue // it is in the value of an option
+		case strings.HasSuffix(one, ";"), strings.HasSuffix(one, "|"):
+			one, onlyCommas = one[:len(one)-1], false // a second one may end a password
+		default:
+			onlyCommas = false
+		}
+		urls, start = append(urls, one), start+len(before)
+	}
+	last := list[start:]
+	if !onlyCommas && !strings.Contains(last, "?") {
+		last = strings.TrimRightFunc(last, isSeparator)
+	}
+	return append(urls, last)
+}
+
+// endsWithWord reports whether a word of its own follows the last slash of a URL.
+func endsWithWord(text string) bool {
+	i := strings.LastIndexFunc(text, isBlank)
+	return i > strings.LastIndex(text, "/") && strings.TrimRightFunc(text, isSeparator) == text
+}
+
+// holdsURL reports whether an AMQP URL follows other text in a path.
+func holdsURL(path string) bool {
+	path = strings.ToLower(path)
+	return max(strings.Index(path, "amqp://"), strings.Index(path, "amqps://"), strings.Index(path, "amqp+ssl://")) > 0
 }
 
 // cutFailover takes failover:(LIST)?OPTIONS apart. Any other text is a list already.
@@ -83,8 +142,12 @@ func parseURL(text string, o options) ([]Endpoint, error) {
 	switch {
 	case !ok || colon == (scheme == ""):
 		return nil, errSyntax
-	case strings.ContainsAny(scheme, `"'(`):
-		return nil, errors.New("want a URL without quotes, or a list as URL,URL or failover:(URL,URL)")
+	case strings.ContainsFunc(scheme, isQuote) || strings.Contains(scheme, "("):
+		return nil, errQuotes
+	case strings.Contains(scheme, `\`):
+		return nil, errBackslash
+	case scheme != "" && !consistsOf(scheme, letters+"0123456789+-.:"):
+		return nil, errPrefix
 	case !e.setScheme(scheme):
 		return nil, errScheme
 	}
@@ -101,6 +164,9 @@ func parseURL(text string, o options) ([]Endpoint, error) {
 	if e.VirtualHost, err = url.PathUnescape(path); err != nil || strings.ContainsAny(path, "=,") {
 		return nil, errSyntax
 	}
+	if holdsURL(path) {
+		return nil, errJoined
+	}
 	var found []Endpoint
 	hosts := strings.LastIndex(authority, "@") + 1
 	for host := range strings.SplitSeq(authority[hosts:], ",") {
@@ -114,75 +180,6 @@ func parseURL(text string, o options) ([]Endpoint, error) {
 		found = append(found, e)
 	}
 	return found, nil
-}
-
-// options are the decoded options of a URL, by name.
-type options map[string]string
-
-// read adds the options of a query. What follows a password, in the query or in the text before it,
-// may be the rest of that password, so an error names it only if it looks like an option of Qpid JMS.
-func (o options) read(before, query string) error {
-	if strings.ContainsAny(query, "@#") {
-		return errAt
-	}
-	afterPassword := strings.Contains(before, optionPassword)
-	for pair := range strings.FieldsFuncSeq(query, func(r rune) bool { return r == '&' }) {
-		name, encoded, paired := strings.Cut(pair, "=")
-		if afterPassword && !qpidName.MatchString(name) {
-			return errors.New("has an unsupported option after the password: remove it, or percent-encode the password")
-		}
-		if !paired || !optionName.MatchString(name) {
-			return errors.New("has a malformed option: want NAME=VALUE, with the value percent-encoded")
-		}
-		key := strings.TrimPrefix(name, "failover.nested.")
-		if key != optionClientID && key != optionUser && key != optionPassword && key != optionHostName {
-			return fmt.Errorf("unsupported option %s: want only %s, %s, %s or %s; remove it, and see docs/from-jms.md for what replaces it", name, optionClientID, optionUser, optionPassword, optionHostName)
-		}
-		// After a wrong separator, a value that gets logged would hold the next option.
-		value, err := url.QueryUnescape(encoded)
-		if err != nil || key != optionPassword && strings.Contains(encoded, "=") {
-			return fmt.Errorf("option %s: want a percent-encoded value, and & before the next option", name)
-		}
-		if err := o.set(key, value); err != nil {
-			return err
-		}
-		afterPassword = key == optionPassword
-	}
-	return nil
-}
-
-func (o options) set(name, value string) error {
-	if old, ok := o[name]; ok && old != value {
-		return fmt.Errorf("option %s contradicts another part of the URL", name)
-	}
-	o[name] = value
-	return nil
-}
-
-// apply sets the options in e, together with the user before the host, which may be nil.
-func (o options) apply(e *Endpoint, u *url.Userinfo) (err error) {
-	if u != nil {
-		err = o.set(optionUser, u.Username())
-	}
-	if password, ok := u.Password(); ok && err == nil {
-		err = o.set(optionPassword, password)
-	}
-	e.ClientID, e.HostName = o[optionClientID], o[optionHostName]
-	user, hasUser := o[optionUser]
-	password, hasPassword := o[optionPassword]
-	switch {
-	case e.HostName != "" && e.VirtualHost != "":
-		return errors.New("has both a path and " + optionHostName + ": want one virtual host")
-	case !utf8.ValidString(e.HostName + e.VirtualHost):
-		return errors.New("has a virtual host that is not valid UTF-8")
-	case hasUser && hasPassword:
-		e.SetUser(url.UserPassword(user, password))
-	case hasUser:
-		e.SetUser(url.User(user))
-	case hasPassword:
-		return errors.New("has " + optionPassword + " without a user")
-	}
-	return err
 }
 
 // parseConnectionString reads KEY=VALUE;KEY=VALUE, in which nothing is percent-encoded.
