@@ -76,6 +76,7 @@ func Check(msg []byte, p Peer) []Problem {
 	c.brokerProperties()
 	c.body()
 	c.limits()
+	c.texts()
 	c.quotas()
 	return c.problems
 }

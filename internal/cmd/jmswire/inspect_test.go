@@ -174,7 +174,9 @@ func TestJSONOfAMessage(t *testing.T) {
 				`"propertyNames":["JMSXDeliveryCount"],"properties":{},"propertiesAsString":{},"propertiesAsLong":{},` +
 				`"body":{"t":"bytes","v":""},"problems":[` +
 				`{"in":"message-annotations","who":"AMQP 1.0","what":"key \"a\" is reserved: it does not start with x-"},` +
-				`{"in":"message-id","who":"AMQP 1.0","what":"id at byte 0: got boolean, want string, ulong, uuid or binary"}],` +
+				`{"in":"message-id","who":"AMQP 1.0","what":"id at byte 0: got boolean, want string, ulong, uuid or binary"},` +
+				`{"in":"annotation a","who":"AMQP 1.0","what":"a string is not valid UTF-8"},` +
+				`{"in":"annotation a","who":"Qpid JMS","what":"a string is not valid UTF-8: the application never gets the message"}],` +
 				`"header":{"durable":{"t":"null"},"priority":{"t":"null"},"ttl":{"t":"null"},` +
 				`"first-acquirer":{"t":"null"},"delivery-count":{"t":"null"}},` +
 				`"sections":[{"name":"message-annotations","offset":0,"size":12,"value":{"t":"map","v":[` +

@@ -1,0 +1,127 @@
+package amqpjms
+
+import (
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/amqpjms/amqpjms/internal/wire"
+)
+
+const notUTF8 = "not valid UTF-8"
+
+// texts reports strings that are not UTF-8 [amqp 1.6.20], at any depth. It runs after limits, which
+// keeps places that violate AMQP from go-amqp. The fields of properties have checks of their own.
+func (c *checker) texts() {
+	bodyReported := slices.ContainsFunc(c.problems, func(p Problem) bool { return p.In == "body" && strings.Contains(p.What, notUTF8) })
+	for s, err := range c.m.Sections() {
+		switch {
+		case err != nil:
+			return // already reported
+		case s.Kind == SectionHeader || s.Kind == SectionProperties:
+		case s.place() != "body":
+			c.entryTexts(&s)
+		case !bodyReported && hasInvalidString(s.Value, 0):
+			c.invalidString("body")
+		}
+	}
+}
+
+// entryTexts checks the keys and values of a section that is a map.
+func (c *checker) entryTexts(s *Section) {
+	r := wire.NewReader(s.Value)
+	_, n := r.Map()
+	for i := 0; i < n && r.Err() == nil; i++ {
+		key, value := RawValue(r.Value()), r.Value()
+		if s.Kind != SectionApplicationProperties && hasInvalidString(key, 0) { // see applicationProperties
+			c.invalidString(s.place())
+		}
+		if hasInvalidString(value, 0) {
+			c.invalidString(s.placeOf(key))
+		}
+	}
+}
+
+// placeOf returns the In of a problem with the value of a key.
+func (s *Section) placeOf(key RawValue) string {
+	if name, ok := key.text(wire.String); ok && s.Kind == SectionApplicationProperties {
+		return "property " + quote(name)
+	}
+	name, ok := key.text(wire.Symbol)
+	if !ok || s.Kind == SectionApplicationProperties || quote(name) != `"`+string(name)+`"` { // it needs escaping or cutting
+		return s.place()
+	}
+	switch s.Kind {
+	case SectionDeliveryAnnotations:
+		return "delivery-annotation " + string(name)
+	case SectionMessageAnnotations:
+		return "annotation " + string(name)
+	}
+	return "footer " + string(name)
+}
+
+func (c *checker) invalidString(in string) {
+	c.add(in, whoAMQP, "a string is "+notUTF8)
+	// qpid-jms-receive: body-value-string-invalid-utf8, id-string-invalid-utf8
+	c.add(in, whoJMS, "a string is "+notUTF8+": the application never gets the message")
+}
+
+// hasInvalidString reports whether a run of encoded values has a string that is not UTF-8. It skips
+// what is malformed or too deep, which other checks report.
+func hasInvalidString(values []byte, depth int) bool {
+	for len(values) > 0 {
+		code, r := values[0], wire.NewReader(values[1:])
+		// A descriptor and the value that it describes follow like two more values.
+		if wire.TypeOf(code) != wire.Described && dataHasInvalidString(&r, code, depth) {
+			return true
+		}
+		if r.Err() != nil {
+			break
+		}
+		values = r.Remaining()
+	}
+	return false
+}
+
+// dataHasInvalidString is hasInvalidString for what follows a format code, which it reads.
+func dataHasInvalidString(r *wire.Reader, code byte, depth int) bool {
+	t, data := wire.TypeOf(code), r.ElementData(code)
+	countSize := 1
+	if code&0x10 != 0 { // the long form of a list, map or array [amqp 1.2]
+		countSize = 4
+	}
+	switch {
+	case r.Err() != nil:
+	case t == wire.String:
+		return !utf8.Valid(data)
+	case depth >= wire.MaxDepth || len(data) < countSize:
+	case t == wire.List || t == wire.Map:
+		return hasInvalidString(data[countSize:], depth+1)
+	case t == wire.Array:
+		return arrayHasInvalidString(data[countSize:], depth+1)
+	}
+	return false
+}
+
+// arrayHasInvalidString is hasInvalidString for the constructor and elements of an array.
+func arrayHasInvalidString(b []byte, depth int) bool {
+	for len(b) > 0 && wire.TypeOf(b[0]) == wire.Described {
+		r := wire.NewReader(b[1:])
+		if descriptor := r.Value(); r.Err() != nil || hasInvalidString(descriptor, depth) {
+			return r.Err() == nil
+		}
+		b = r.Remaining()
+	}
+	if len(b) == 0 {
+		return false
+	}
+	if _, fixed := wire.FixedSize(b[0]); fixed {
+		return false
+	}
+	for r := wire.NewReader(b[1:]); r.Len() > 0 && r.Err() == nil; {
+		if dataHasInvalidString(&r, b[0], depth) {
+			return true
+		}
+	}
+	return false
+}
