@@ -56,14 +56,21 @@ type redactor struct{ io.Writer }
 
 // An option has no certain end, so it hides the rest of its line, and any password before a host too.
 var (
-	optionPassword = regexp.MustCompile(`(?i)(//[^\s:/\[]*:).*` + secretOption + `.*|(` + secretOption + `).*`)
-	urlPassword    = regexp.MustCompile(`(//[^\s:/\[]*:).*@`)
+	optionPassword = regexp.MustCompile(`(?i)` + urlUser + `.*` + secretName + `.*|(` + secretOption + `).*`)
+	urlPassword    = regexp.MustCompile(urlUser + `.*@`)
+	cutPassword    = regexp.MustCompile(urlUser + `.*"…`) // errors cut a long argument, perhaps before its @
 )
 
-const secretOption = `(?:password|SharedAccessKey|SharedAccessSignature)\s*=`
+const (
+	urlUser    = `(//[^\s:/\[]*:)`
+	secretName = `(?:password|SharedAccessKey|SharedAccessSignature)\s*=`
+	// secretOption matches such a name in a URL or connection string, but not in a selector.
+	secretOption = `(?:[?&;]\s*[\w.]*|//\S*?|jms\.)` + secretName + `|SharedAccess(?:Key|Signature)=`
+)
 
 func (r redactor) Write(b []byte) (int, error) {
 	hidden := urlPassword.ReplaceAll(optionPassword.ReplaceAll(b, []byte("${1}${2}xxxxx")), []byte("${1}xxxxx@"))
+	hidden = cutPassword.ReplaceAll(hidden, []byte(`${1}xxxxx"…`))
 	if _, err := r.Writer.Write(hidden); err != nil {
 		return 0, err
 	}
