@@ -22,10 +22,11 @@ const (
 	Base64  Form = "base64"
 	Escaped Form = "escaped"
 	Trace   Form = "trace"
+	Node    Form = "node"
 )
 
 // Forms returns all forms.
-func Forms() []Form { return []Form{Binary, Hex, Dump, List, Base64, Escaped, Trace} }
+func Forms() []Form { return []Form{Binary, Hex, Dump, List, Base64, Escaped, Trace, Node} }
 
 // A Piece is a run of bytes from a file, or the reason why it cannot be read.
 type Piece struct {
@@ -55,6 +56,8 @@ func Read(data []byte, form Form) (whole, lines []Piece) {
 		return readTrace(all), nil
 	case form == Dump || undecided && isDump(all):
 		return readDumps(all), nil
+	case form == Node || undecided && isNode(all):
+		return readNode(all)
 	}
 	for _, l := range all {
 		b, err := decode([]line{{text: l.text}}, form)

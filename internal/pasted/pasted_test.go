@@ -50,6 +50,12 @@ const (
 	traced     = "[0x1]: AMQP:FRAME:0 -> @transfer(20) [handle=0x0, delivery-tag=b\"]\""
 )
 
+// rhea returns the line that DEBUG=rhea:raw prints for a frame.
+func rhea(direction, frame string) string {
+	frame = withoutSpace(frame)
+	return fmt.Sprintf("rhea:raw [connection-1] %s: %d %s\n", direction, len(frame)/2, frame)
+}
+
 func TestMessages(t *testing.T) {
 	for _, c := range []struct{ name, in, want string }{
 		{"hex that could be offsets", "0053 7045\n0053 7740", "0053704500537740"},
@@ -67,6 +73,19 @@ func TestMessages(t *testing.T) {
 		{"call", "bytes.fromhex('00537740')", "00537740"},
 		{"interleaved frames", "414d515000010000" + firstHalf + heartbeat + otherLink + secondHalf, "00537740 00537741"},
 		{"trace", "[0x1]:0 <- @flow(19) [handle=0]\n" + traced + ", more=true] (2) \\x00S\n" + traced + "] (2) w@", "00537740"},
+		{"Buffer", "<Buffer 00 53 77 a1 01 61>", "005377a10161"},
+		{"Buffer in an object", "got {\n  payload: <Buffer 00 53\n 77 40>\n}", "00537740"},
+		{"Buffers of a stream", "<Buffer 00 53>\n<Buffer 77 40>", "00537740"},
+		{"ArrayBuffer", "ArrayBuffer { [Uint8Contents]: <00 53 77 40>, byteLength: 4 }", "00537740"},
+		{"Uint8Array", "Uint8Array(4) [\n    0, 83,\n  119, 64\n]", "00537740"},
+		{"console.dir", "Buffer(4) [Uint8Array] [ \x1b[33m0\x1b[39m, 83, 119, 64 ]", "00537740"},
+		{"Buffer as JSON", `{"type":"Buffer","data":[0,83,119,64]}`, "00537740"},
+		{"toJSON", "{\n  type: 'Buffer',\n  data: [ 0, 83, 119, 64 ]\n}", "00537740"},
+		{"text about a Buffer", `\x00Sw\xa1\x0b<Buffer 61>`, "005377a10b3c4275666665722036313e"},
+		{"rhea", rhea("RECV", otherLink), "00537741"},
+		{"rhea's two directions", "2026-01-02T03:04:05.678Z " + rhea("SENT", firstHalf) + "rhea:io [connection-1] read 8 bytes\n" +
+			rhea("RECV", heartbeat) + rhea("RECV", firstHalf) + rhea("SENT", secondHalf) + rhea("RECV", secondHalf), "00537740 00537740"},
+		{"rhea in a terminal", "  \x1b[31;1mrhea:raw \x1b[0m[c] SENT: 20 " + withoutSpace(otherLink) + " \x1b[31m+1ms\x1b[0m", "00537741"},
 		{"old trace", traced + `] (8) "\x00Sw\xa1\x03"\n"`, "005377a103225c6e"},
 	} {
 		got, err := messages(c.in, "")
@@ -100,6 +119,17 @@ func TestErrors(t *testing.T) {
 		traced + `] (9) \x00SpE`:             "the trace says 9",
 		traced + `]`:                         "omits the payload",
 		traced + `] "\x00SpE"...(truncated)`: "truncated",
+
+		"<Buffer 00 53 70 45 ... 12 more bytes>":                                   "Node.js has left out",
+		"<Buffer 00 53 70 45 \u2026 1 more byte>":                                  "Node.js has left out",
+		"<Buffer 00 53 70 45 ... >":                                                "Node.js has left out",
+		"Uint8Array(104) [ 0, 83, 112, 69, ... 100 more items ]":                   "Node.js has left out",
+		"Uint8Array(5) [ 0, 83, 112, 69 ]":                                         "got 4 of its 5 bytes",
+		"<Buffer 00 53 70 45":                                                      "no closing",
+		"<Buffer >":                                                                "empty input",
+		"rhea:raw [c] RECV: 20 00000014":                                           "got 4 of its 20 bytes",
+		"rhea:frames [c]:0 -> transfer#14 {} <Buffer 00 53 70 45 ... 1 more byte>": "Node.js has left out",
+		rhea("RECV", heartbeat):                                                    "no transfer",
 	} {
 		_, err := messages(in, "")
 		require.ErrorContains(t, err, want, in)
@@ -107,7 +137,7 @@ func TestErrors(t *testing.T) {
 }
 
 func FuzzRead(f *testing.F) {
-	for _, s := range []string{firstHalf + secondHalf, traced + "] (1) a", "0000 5300 5077 .SwP\n*\n0010", `0000  \0   S   w`, "[0, 83]", `b'\x00S'`} {
+	for _, s := range []string{firstHalf + secondHalf, traced + "] (1) a", "0000 5300 5077 .SwP\n*\n0010", `0000  \0   S   w`, "[0, 83]", `b'\x00S'`, "<Buffer 00>", rhea("SENT", otherLink)} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, in string) {
