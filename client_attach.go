@@ -131,7 +131,7 @@ func (c *Client) attachUntilDone(ctx, leaving context.Context, purpose throttle.
 			existed = true
 			pause.lasted(max(time.Since(since)-drainLimit, 0)) // which even a run that fails at once can take
 		} else if !existed && k.peer.needsSessionFilter() && !endsLink(err) && isCondition(err, amqp.ErrCondNotAllowed) {
-			return fmt.Errorf("amqpjms: consume from %v: a queue with sessions needs the filter com.microsoft:session-filter (ConsumeOptions.Link): %w", from.Destination, err)
+			return fmt.Errorf("amqpjms: consume from %v: a queue with sessions needs the filter com.microsoft:session-filter (ConsumeOptions.Link): %w", from.Destination, escaped(err))
 		} else if ctx.Err() == nil && !k.lost() && failsForGood(err, existed) {
 			return fmt.Errorf("amqpjms: consume from %v: %w", from.Destination, escaped(err))
 		}
