@@ -154,7 +154,7 @@ func TestClientKeepsOtherLogins(t *testing.T) {
 	}, func(t *testing.T, g *rig, row row) {
 		want := g.guard(doorman{offers: row.offers})
 		g.options.Conn.SASLType = row.sasl
-		_ = must(amqp.NewConn(t.Context(), g.broker.Dial(), &g.options.Conn)).Close() // go-amqp may still write when the broker hangs up
+		_ = must(amqp.NewConn(t.Context(), g.broker.Dial(), &g.options.Conn)).Close() // go-amqp can report the pipe that it has just closed
 		heard := g.guard(doorman{offers: row.offers})
 		require.NoError(t, g.dialURL("amqp://127.0.0.1"))
 		require.Equal(t, want.String(), heard.String())
