@@ -17,6 +17,8 @@
 # bench-peers-once  runs each JVM benchmark once, without measuring
 # bench-client      compares the Client with plain go-amqp and Qpid JMS, on Artemis
 # bench-window      compares the Client's rate with that of the last release
+# For bench-client, ROWS='1 MiB' selects rows by a regular expression, ROUNDS=3 sets the number of
+# rounds, and SCALE=0.1 shortens each measurement and warm-up.
 #
 # interop           runs live tests with ActiveMQ Classic, Broker-J, Artemis, RabbitMQ 4.2 and a JMS application
 # interop-rabbitmq  runs them with RabbitMQ 4.0 and 4.3
@@ -114,7 +116,7 @@ bench-peers-once: jvm
 	@$(inputs) && $(peers) once
 
 bench-client:
-	$(GO) test -tags interop -run '^$$' -bench '^BenchmarkClient(Tx)?$$' -benchtime 1x ./internal/interop
+	@$(GO) test -tags interop -run '^$$' -bench '^BenchmarkClient(Tx)?$$' -benchtime 1x ./internal/interop
 
 bench-window:
 	@GO=$(GO) internal/bench/window/run

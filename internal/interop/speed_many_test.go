@@ -6,12 +6,12 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/exec"
 	"reflect"
 	"regexp"
 	"runtime"
-	"runtime/debug"
 	"runtime/metrics"
 	"slices"
 	"sync"
@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/bench/paired"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -28,58 +29,31 @@ const (
 	farLatency = 5 * time.Millisecond // each way
 )
 
-// benchmarkMany has the rows of BenchmarkClient for SendAll and ConsumeBatches. Between the laps, the
-// direct Client fills or empties the queue.
-func benchmarkMany(b *testing.B, nearURL, farURL string, direct clientSide, jms jmsSide) {
-	w := traffic{queue: amqpjms.Queue.Named("many"), count: 24_000, size: 256}
-	compare := func(name string, farCount int, laps func(ours clientSide, url string) []lap) {
-		near := laps(direct, nearURL)
-		b.Run(name+"-loopback", func(b *testing.B) { runLaps(b, w, near) })
-		b.Run(name+"-"+farLatency.String(), func(b *testing.B) {
-			for _, lap := range slices.Repeat(near, 3) { // the JVMs warm up sooner without the latency
-				lap.run(b, w)
-			}
-			far, err := amqpjms.Dial(b.Context(), farURL, nil)
-			require.NoError(b, err)
-			defer far.Close(context.Background())
-			runLaps(b, traffic{queue: w.queue, count: farCount, size: w.size}, laps(clientSide{far}, farURL))
-		})
+// compareMany prints the table for SendAll and ConsumeBatches, and the memory of SendAll.
+func (k track) compareMany(settings paired.Settings, url, farURL string, jms jmsSide) {
+	t := newSpeedTable(settings, "messages", "Client", "Qpid JMS")
+	far, queue := dialSide(k.b, farURL), amqpjms.Queue.Named("many")
+	send := func(name string, ours clientSide, url string, count int) {
+		w := traffic{queue, settings.Scaled(count), 256, math.MaxInt32} // only the broker's credit holds Qpid JMS back
+		t.compare("`SendAll`, "+name, k.sending(w, ours.sendAll, jms(url, "send"))...)
 	}
-	compare("SendAll", 6000, func(ours clientSide, url string) []lap {
-		return []lap{
-			direct.thenEmpty(lap{"SendAll, Client", ours.sendAll}),
-			direct.thenEmpty(lap{"CompletionListener, Qpid JMS", jms(url, "send")}),
-		}
-	})
-	compare("batches", 16_000, func(ours clientSide, url string) []lap {
-		return []lap{
-			direct.firstFill(lap{"ConsumeBatches, Client", ours.consumeBatches}),
-			direct.firstFill(lap{"CLIENT_ACKNOWLEDGE, Qpid JMS", jms(url, "batches")}),
-		}
-	})
-	b.Run("memory", direct.sendAllMemory)
-}
-
-func (c clientSide) thenEmpty(send lap) lap {
-	return lap{send.name, func(b *testing.B, w traffic) cost {
-		w.inFlight = w.count // only the broker's credit holds Qpid JMS back
-		total := send.run(b, w)
-		c.consumeBatches(b, w)
-		return total
-	}}
-}
-
-func (c clientSide) firstFill(consume lap) lap {
-	return lap{consume.name, func(b *testing.B, w traffic) cost {
-		c.sendAll(b, w)
-		w.inFlight = batchSize
-		return consume.run(b, w)
-	}}
+	consume := func(name string, ours clientSide, url string, count int) {
+		w := traffic{queue, settings.Scaled(count), 256, batchSize}
+		t.compare(fmt.Sprintf("batches of %d, %s", batchSize, name), k.consuming(w, ours.consumeBatches, jms(url, "batches"))...)
+	}
+	send("loopback", k.direct, url, 24_000)
+	send("5 ms", far, farURL, 6000)
+	consume("loopback", k.direct, url, 24_000)
+	consume("5 ms", far, farURL, 16_000)
+	t.print()
+	if settings.Rows.MatchString("memory") {
+		k.direct.sendAllMemory(k.b, settings.Scaled(1_000_000))
+	}
 }
 
 // sendAll includes the time to build the messages, as Qpid JMS's lap does.
 func (c clientSide) sendAll(b *testing.B, w traffic) cost {
-	body, stop := make([]byte, w.size), stopwatch(b)
+	body, stop := make([]byte, w.size), stopwatch(b, w.count)
 	ms := make([]*amqpjms.Message, w.count)
 	for n := range ms {
 		ms[n] = c.message(int64(n), body)
@@ -91,7 +65,7 @@ func (c clientSide) sendAll(b *testing.B, w traffic) cost {
 
 // consumeBatches includes the time to attach and detach, as Qpid JMS's lap does.
 func (c clientSide) consumeBatches(b *testing.B, w traffic) cost {
-	o, stop := &amqpjms.ConsumeOptions{Batch: batchSize, Limit: w.count}, stopwatch(b)
+	o, stop := &amqpjms.ConsumeOptions{Batch: batchSize, Limit: w.count}, stopwatch(b, w.count)
 	require.NoError(b, c.ConsumeBatches(patiently(b), amqpjms.Consumer{Destination: w.queue}, o, func(_ context.Context, batch []amqpjms.View) error {
 		for _, v := range batch {
 			assert.NoError(b, w.read(v))
@@ -103,22 +77,17 @@ func (c clientSide) consumeBatches(b *testing.B, w traffic) cost {
 
 // sendAllMemory prints how much memory one large call adds. Its topic has no subscriber, so that the
 // broker keeps nothing.
-func (c clientSide) sendAllMemory(b *testing.B) {
-	const count, mb = 1_000_000, 1e6
+func (c clientSide) sendAllMemory(b *testing.B, count int) {
+	const mb = 1e6
 	ms := slices.Repeat([]*amqpjms.Message{c.message(0, make([]byte, 256))}, count)
-	debug.FreeOSMemory()
-	liveBefore, totalBefore := memoryInUse()
-	var livePeak, totalPeak float64
-	sample := func() (live float64) {
-		live, total := memoryInUse()
-		livePeak, totalPeak = max(livePeak, live), max(totalPeak, total)
-		return live
-	}
+	runtime.GC()
+	runtime.GC() // frees what earlier laps left in pools
+	before, peak := liveHeap(), 0.0
 	ctx, stop := context.WithCancel(b.Context())
 	var sampling sync.WaitGroup
 	sampling.Go(func() {
 		for ; ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
-			sample()
+			peak = max(peak, liveHeap())
 		}
 	})
 	results, err := c.SendAll(ctx, amqpjms.Producer{Destination: amqpjms.Topic.Named("unread")}, ms)
@@ -126,21 +95,17 @@ func (c clientSide) sendAllMemory(b *testing.B) {
 	sampling.Wait()
 	require.NoError(b, err)
 	runtime.GC()
-	kept := sample()
-	fmt.Printf("\n| SendAll of %d messages | added MB |\n|---|---:|\n", count)
-	fmt.Printf("| the slice of results | %.0f |\n", count*float64(reflect.TypeFor[amqpjms.SendResult]().Size())/mb)
-	fmt.Printf("| live heap afterwards, with the results | %.0f |\n", (kept-liveBefore)/mb)
-	fmt.Printf("| peak of the live heap | %.0f |\n", (livePeak-liveBefore)/mb)
-	fmt.Printf("| peak of all memory, with garbage | %.0f |\n", (totalPeak-totalBefore)/mb)
+	fmt.Printf("`SendAll` of %s messages adds %.0f MB to the live heap at its peak, and the slice of its results takes %.0f MB.\n\n",
+		paired.Whole(float64(count)), (max(peak, liveHeap())-before)/mb, float64(count)*float64(reflect.TypeFor[amqpjms.SendResult]().Size())/mb)
 	runtime.KeepAlive(ms)
 	runtime.KeepAlive(results)
 }
 
-// memoryInUse returns the bytes that the last collection found live, and all that the runtime holds.
-func memoryInUse() (live, total float64) {
-	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
+// liveHeap returns the bytes that the last collection found live.
+func liveHeap() float64 {
+	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(s)
-	return float64(s[0].Value.Uint64()), float64(s[1].Value.Uint64() - s[2].Value.Uint64())
+	return float64(s[0].Value.Uint64())
 }
 
 // proxyTarget is the environment variable that makes BenchmarkClient serve as a proxy.

@@ -8,10 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"runtime"
-	"slices"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -27,94 +24,87 @@ type traffic struct {
 	count, size, inFlight int
 }
 
-// A cost is the elapsed time of some traffic, and the CPU time of the client's process.
-type cost struct{ elapsed, cpu time.Duration }
+// A lap is one side's way to send or consume some traffic.
+type lap func(*testing.B, traffic) cost
 
-// A lap is one step of one side.
-type lap struct {
-	name string
-	run  func(*testing.B, traffic) cost
-}
-
-// BenchmarkClient compares the Client with plain go-amqp and Qpid JMS on Artemis. The sides take turns,
-// and it prints the medians of the rounds after the warm-up. Run it with -benchtime 1x.
+// BenchmarkClient prints the tables of docs/performance.md that compare the Client with plain go-amqp
+// and Qpid JMS on an in-memory Artemis. Run it with make bench-client.
 func BenchmarkClient(b *testing.B) {
 	if target := os.Getenv(proxyTarget); target != "" {
 		serveAsProxy(b, target)
 		return
 	}
-	// Tests run small JVMs without the optimizing compiler. This variable overrides their flags.
-	b.Setenv("_JAVA_OPTIONS", "-Xms2g -Xmx2g -XX:TieredStopAtLevel=4")
+	settings := speedSettings(b)
+	optimizeJVMs(b)
 	hostPort := artemis().own(b).hostPort
 	url, farURL := "amqp://"+hostPort, "amqp://"+startProxyProcess(b, hostPort)
-	client, err := amqpjms.Dial(b.Context(), url, nil)
-	require.NoError(b, err)
-	defer client.Close(context.Background())
 	conn, err := amqp.Dial(b.Context(), url, &amqp.ConnOptions{SASLType: amqp.SASLTypeAnonymous()})
 	require.NoError(b, err)
 	defer conn.Close()
-	ours, plain, jms := clientSide{client}, plainSide{conn}, startJMSSide(b)
-	laps := []lap{
-		{"send, Client", ours.send}, {"consume, Client", ours.consume},
-		{"send, go-amqp", plain.send}, {"consume, go-amqp", plain.consume},
-		{"send, Qpid JMS", jms(url, "send")}, {"consume, Qpid JMS", jms(url, "consume")},
+	ours, plain, jms := dialSide(b, url), plainSide{conn}, startJMSSide(b)
+	k := track{b, ours}
+
+	small := traffic{amqpjms.Queue.Named("small"), settings.Scaled(24_000), 256, 64}
+	large := traffic{amqpjms.Queue.Named("large"), settings.Scaled(256), 1 << 20, 8}
+	for range 4 { // the JVMs compile their hot paths, whichever rows are selected
+		jms(url, "send")(b, small)
+		jms(url, "consume")(b, small)
 	}
-	b.Run("256B", func(b *testing.B) { runLaps(b, traffic{amqpjms.Queue.Named("small"), 32_000, 256, 64}, laps) })
-	b.Run("1MiB", func(b *testing.B) { runLaps(b, traffic{amqpjms.Queue.Named("large"), 256, 1 << 20, 8}, laps) })
-	b.Run("request", func(b *testing.B) {
-		w := traffic{amqpjms.Queue.Named("requests"), 2000, 256, 1}
-		responder, err := amqpjms.Dial(b.Context(), url, nil)
-		require.NoError(b, err)
-		defer responder.Close(context.Background())
-		go responder.Consume(b.Context(), amqpjms.Consumer{Destination: w.queue}, nil, func(ctx context.Context, v amqpjms.View) error {
-			return responder.Reply(ctx, v, amqpjms.NewText("done"))
-		})
-		runLaps(b, w, []lap{{"request, Client", ours.request}, {"request, go-amqp", plain.request}})
+	t := newSpeedTable(settings, "messages", "Client", "plain go-amqp", "Qpid JMS")
+	compare := func(size string, w traffic) {
+		t.compare("send, "+size, k.sending(w, ours.send, plain.send, jms(url, "send"))...)
+		t.compare("consume, "+size, k.consuming(w, ours.consume, plain.consume, jms(url, "consume"))...)
+	}
+	compare("256 B", small)
+	compare("1 MiB", large)
+
+	requests, responder := traffic{amqpjms.Queue.Named("requests"), settings.Scaled(1500), 256, 1}, dialSide(b, url)
+	go responder.Consume(b.Context(), amqpjms.Consumer{Destination: requests.queue}, nil, func(ctx context.Context, v amqpjms.View) error {
+		return responder.Reply(ctx, v, amqpjms.NewText("done"))
 	})
-	benchmarkMany(b, url, farURL, ours, jms)
+	t.compare("one request at a time", func() cost { return ours.request(b, requests) }, func() cost { return plain.request(b, requests) })
+	t.print()
+
+	k.compareMany(settings, url, farURL, jms)
 }
 
-const warmUpRounds = 4
-
-func runLaps(b *testing.B, w traffic, laps []lap) {
-	const rounds = 9
-	rates, cpus := make([][]float64, len(laps)), make([][]float64, len(laps))
-	for round := range warmUpRounds + rounds {
-		for i, lap := range laps {
-			if c := lap.run(b, w); round >= warmUpRounds {
-				rates[i] = append(rates[i], float64(w.count)/c.elapsed.Seconds())
-				cpus[i] = append(cpus[i], float64(c.cpu.Microseconds())/float64(w.count))
-			}
-		}
-	}
-	fmt.Printf("\n| %d B | messages/s | range | CPU µs/message |\n|---|---:|---:|---:|\n", w.size)
-	for i, lap := range laps {
-		slices.Sort(rates[i])
-		slices.Sort(cpus[i])
-		fmt.Printf("| %s | %.0f | %.0f to %.0f | %.1f |\n", lap.name, rates[i][rounds/2], rates[i][0], rates[i][rounds-1], cpus[i][rounds/2])
-	}
+// A track fills and empties a queue between laps, so that every consumer gets the same messages.
+type track struct {
+	b      *testing.B
+	direct clientSide
 }
 
-// stopwatch returns a function that returns the cost since now.
-func stopwatch(b *testing.B) func() cost {
-	cpu := func() time.Duration {
-		var u syscall.Rusage
-		assert.NoError(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
-		return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+// sending returns a side for each lap, which empties the queue afterwards.
+func (k track) sending(w traffic, laps ...lap) (sides []func() cost) {
+	for _, send := range laps {
+		sides = append(sides, func() cost {
+			total := send(k.b, w)
+			k.direct.consumeBatches(k.b, w)
+			return total
+		})
 	}
-	runtime.GC()
-	start, before := time.Now(), cpu()
-	return func() cost { return cost{time.Since(start), cpu() - before} }
+	return sides
+}
+
+// consuming returns a side for each lap, which fills the queue first.
+func (k track) consuming(w traffic, laps ...lap) (sides []func() cost) {
+	for _, consume := range laps {
+		sides = append(sides, func() cost {
+			k.direct.sendAll(k.b, w)
+			return consume(k.b, w)
+		})
+	}
+	return sides
 }
 
 // each calls send for every message, from inFlight goroutines.
 func (w traffic) each(b *testing.B, send func(n int64, body []byte) error) cost {
-	body, stop := make([]byte, w.size), stopwatch(b)
+	body, stop := make([]byte, w.size), stopwatch(b, w.count)
 	var wg sync.WaitGroup
-	for range w.inFlight {
+	for first := range w.inFlight {
 		wg.Go(func() {
-			for n := range int64(w.count / w.inFlight) {
-				if !assert.NoError(b, send(n, body)) {
+			for n := first; n < w.count; n += w.inFlight {
+				if !assert.NoError(b, send(int64(n), body)) {
 					return
 				}
 			}
@@ -135,10 +125,18 @@ func (w traffic) read(v amqpjms.View) error {
 	return nil
 }
 
-// prefetch is the credit of all sides, which is Qpid JMS's default.
+// prefetch is the credit of plain go-amqp, and Qpid JMS's default. go-amqp's own default is 1.
 const prefetch = 1000
 
+// A clientSide is a Client with default options.
 type clientSide struct{ *amqpjms.Client }
+
+func dialSide(b *testing.B, url string) clientSide {
+	client, err := amqpjms.Dial(b.Context(), url, nil)
+	require.NoError(b, err)
+	b.Cleanup(func() { client.Close(context.Background()) })
+	return clientSide{client}
+}
 
 func (clientSide) message(n int64, body []byte) *amqpjms.Message {
 	return &amqpjms.Message{Body: amqpjms.BytesBody(body),
@@ -162,8 +160,8 @@ func (c clientSide) request(b *testing.B, w traffic) cost {
 func (c clientSide) consume(b *testing.B, w traffic) (total cost) {
 	ctx, cancel := context.WithCancel(b.Context())
 	defer cancel()
-	stop := stopwatch(b)
-	require.NoError(b, c.Consume(ctx, amqpjms.Consumer{Destination: w.queue}, &amqpjms.ConsumeOptions{Held: prefetch}, func(_ context.Context, v amqpjms.View) error {
+	stop := stopwatch(b, w.count)
+	require.NoError(b, c.Consume(ctx, amqpjms.Consumer{Destination: w.queue}, nil, func(_ context.Context, v amqpjms.View) error {
 		assert.NoError(b, w.read(v))
 		if w.count--; w.count == 0 {
 			total = stop()
@@ -219,7 +217,7 @@ func (p plainSide) request(b *testing.B, w traffic) cost {
 
 func (p plainSide) consume(b *testing.B, w traffic) cost {
 	ctx, from := context.Background(), amqpjms.Consumer{Peer: amqpjms.Artemis(), Destination: w.queue}
-	stop := stopwatch(b)
+	stop := stopwatch(b, w.count)
 	open, err := from.Open(ctx, p.conn, 1, prefetch)
 	require.NoError(b, err)
 	defer open.Leave(ctx)
@@ -236,7 +234,7 @@ func (p plainSide) consume(b *testing.B, w traffic) cost {
 }
 
 // A jmsSide returns a lap of Qpid JMS. All laps run in one JVM.
-type jmsSide func(url, op string) func(*testing.B, traffic) cost
+type jmsSide func(url, op string) lap
 
 func startJMSSide(b *testing.B) jmsSide {
 	cmd := java("Speed")
@@ -248,8 +246,9 @@ func startJMSSide(b *testing.B) jmsSide {
 	require.NoError(b, cmd.Start())
 	b.Cleanup(func() { assert.NoError(b, errors.Join(commands.Close(), cmd.Wait())) })
 	answers := bufio.NewReader(output)
-	return func(url, op string) func(*testing.B, traffic) cost {
-		return func(b *testing.B, w traffic) (c cost) {
+	return func(url, op string) lap {
+		return func(b *testing.B, w traffic) cost {
+			c := cost{messages: w.count}
 			fmt.Fprintln(commands, url, op, w.queue.Name, w.count, w.size, w.inFlight)
 			_, err := fmt.Fscanln(answers, &c.elapsed, &c.cpu)
 			require.NoError(b, err)

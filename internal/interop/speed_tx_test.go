@@ -20,54 +20,42 @@ import (
 // A mover turns a backlog of inputs into as many outputs, in transactions.
 type mover func(count int) cost
 
-// BenchmarkClientTx compares ConsumeTx with transacted sessions of Qpid JMS, on Artemis with its journal.
-// The sides take turns, and it prints the medians of the rounds after the warm-up. Only the Client's times
-// include attaching and leaving. Run it with -benchtime 1x; -short only checks that it works.
+// BenchmarkClientTx prints the table of docs/performance.md that compares ConsumeTx with transacted
+// sessions of Qpid JMS, on Artemis with its journal. Only the Client's times include attaching and
+// leaving. Run it with make bench-client.
 func BenchmarkClientTx(b *testing.B) {
-	b.Setenv("_JAVA_OPTIONS", "-Xms2g -Xmx2g -XX:TieredStopAtLevel=4") // as in BenchmarkClient
+	type row struct {
+		name                          string
+		handlers, perCommit, jmsCount int
+	}
+	settings := speedSettings(b)
+	rows := slices.DeleteFunc([]row{
+		{"1 handler; 1 session that commits each input", 1, 1, 200},
+		{"8 handlers; 8 sessions that commit each input", 8, 1, 1200},
+		{"1 handler; 1 session that commits every 100", 1, 100, 4000},
+	}, func(r row) bool { return !settings.Rows.MatchString(r.name) })
+	if len(rows) == 0 {
+		return
+	}
+	optimizeJVMs(b)
 	broker := installedArtemis()
 	hostPort := broker.own(b).hostPort
-	client, err := amqpjms.Dial(b.Context(), broker.urlAt("amqp", hostPort), nil)
-	require.NoError(b, err)
-	defer client.Close(context.Background())
-	track := txTrack{clientSide{client}, b, amqpjms.Queue.Named("inputs"), amqpjms.Queue.Named("outputs")}
-	jms := track.startJMS(broker.dial(b, hostPort).url())
-	sides := []struct {
-		name  string
-		count int
-		move  mover
-	}{
-		{"ConsumeTx, default options", 4000, track.consumeTx(nil)},
-		{"Qpid JMS, 1 session", 200, jms(1, 1, 1)},
-		{"ConsumeTx, 8 handlers", 4000, track.consumeTx(&amqpjms.ConsumeOptions{Handlers: 8})},
-		{"Qpid JMS, 8 sessions", 1200, jms(1, 8, 1)},
-		{"Qpid JMS, 8 sessions on 8 connections", 1200, jms(8, 8, 1)},
-		{"Qpid JMS, 1 session that commits every 100", 4000, jms(1, 1, 100)},
+	k := txTrack{dialSide(b, broker.urlAt("amqp", hostPort)), b, amqpjms.Queue.Named("inputs"), amqpjms.Queue.Named("outputs")}
+	jms := k.startJMS(broker.dial(b, hostPort).url())
+	// Qpid JMS's side needs a count that fills its last commit.
+	scaled := func(count int) int { return 100 * settings.Scaled(count/100) }
+
+	// The JVMs compile their hot paths only after many commits, which are quick without the disk.
+	k.lap(jms(1, 8, 1), scaled(32_000), amqpjms.NonPersistent)
+	k.lap(jms(1, 1, 100), scaled(20_000), amqpjms.Persistent)
+	side := func(move mover, count int) func() cost {
+		return func() cost { return k.lap(move, scaled(count), amqpjms.Persistent) }
 	}
-	rounds := 1
-	if !testing.Short() {
-		rounds = 5
-		// The JVMs compile their hot paths only after many commits, which are quick without the disk.
-		track.lap(jms(1, 8, 1), 32_000, amqpjms.NonPersistent)
-		track.lap(jms(1, 1, 100), 20_000, amqpjms.Persistent)
-		for _, side := range sides {
-			track.lap(side.move, side.count, amqpjms.Persistent)
-		}
+	t := newSpeedTable(settings, "inputs", "`ConsumeTx`", "Qpid JMS")
+	for _, r := range rows {
+		t.compare(r.name, side(k.consumeTx(&amqpjms.ConsumeOptions{Handlers: r.handlers}), 4000), side(jms(1, r.handlers, r.perCommit), r.jmsCount))
 	}
-	rates, cpus := make([][]float64, len(sides)), make([][]float64, len(sides))
-	for range rounds {
-		for i, side := range sides {
-			c := track.lap(side.move, side.count, amqpjms.Persistent)
-			rates[i] = append(rates[i], float64(side.count)/c.elapsed.Seconds())
-			cpus[i] = append(cpus[i], float64(c.cpu.Microseconds())/float64(side.count))
-		}
-	}
-	fmt.Printf("\n| %d B, in transactions | inputs/s | range | CPU µs/input |\n|---|---:|---:|---:|\n", txBodySize)
-	for i, side := range sides {
-		slices.Sort(rates[i])
-		slices.Sort(cpus[i])
-		fmt.Printf("| %s | %.0f | %.0f to %.0f | %.0f |\n", side.name, rates[i][rounds/2], rates[i][0], rates[i][rounds-1], cpus[i][rounds/2])
-	}
+	t.print()
 }
 
 const txBodySize = 256
@@ -105,7 +93,7 @@ func (k txTrack) consumeTx(o *amqpjms.ConsumeOptions) mover {
 		ctx, cancel := context.WithCancel(k.b.Context())
 		defer cancel()
 		var handled atomic.Int64
-		stop := stopwatch(k.b)
+		stop := stopwatch(k.b, count)
 		require.NoError(k.b, k.ConsumeTx(ctx, amqpjms.Consumer{Destination: k.from}, o, func(_ context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
 			_, err := tx.Send(amqpjms.Producer{Destination: k.to}, k.message(must(v.Property("n").Long()), must(v.Bytes())))
 			if handled.Add(1) == int64(count) {
@@ -125,7 +113,8 @@ func (k txTrack) startJMS(url string) func(connections, sessions, perCommit int)
 	require.NoError(k.b, cmd.Start())
 	k.b.Cleanup(func() { assert.NoError(k.b, errors.Join(commands.Close(), cmd.Wait())) })
 	return func(connections, sessions, perCommit int) mover {
-		return func(count int) (c cost) {
+		return func(count int) cost {
+			c := cost{messages: count}
 			fmt.Fprintln(commands, count, connections, sessions, perCommit)
 			_, err := fmt.Fscanln(answers, &c.elapsed, &c.cpu)
 			require.NoError(k.b, err)

@@ -43,9 +43,10 @@ public final class Speed {
         String cost;
         try (Session session = connection.createSession(op.equals("batches") ? Session.CLIENT_ACKNOWLEDGE : Session.AUTO_ACKNOWLEDGE)) {
             Queue queue = session.createQueue(name);
+            MessageProducer producer = op.equals("send") ? session.createProducer(queue) : null; // the Go sides' links are open too
             long cpu = cpu(), start = System.nanoTime();
             switch (op) {
-                case "send" -> send(session, queue, count, new byte[size], inFlight);
+                case "send" -> send(session, producer, count, new byte[size], inFlight);
                 case "consume" -> consume(session.createConsumer(queue), count, size);
                 case "batches" -> {
                     try (MessageConsumer consumer = session.createConsumer(queue)) {
@@ -65,7 +66,7 @@ public final class Speed {
         return ProcessHandle.current().info().totalCpuDuration().orElseThrow().toNanos();
     }
 
-    private static void send(Session session, Queue queue, int count, byte[] body, int inFlight) throws Exception {
+    private static void send(Session session, MessageProducer producer, int count, byte[] body, int inFlight) throws Exception {
         Semaphore room = new Semaphore(inFlight);
         CompletionListener confirmed = new CompletionListener() {
             @Override
@@ -79,7 +80,6 @@ public final class Speed {
                 System.exit(1);
             }
         };
-        MessageProducer producer = session.createProducer(queue);
         for (long i = 0; i < count; i++) {
             room.acquire();
             BytesMessage m = session.createBytesMessage();
@@ -92,12 +92,13 @@ public final class Speed {
         room.acquire(inFlight);
     }
 
-    /** Reads messages, and returns the last. */
+    /** Reads messages into one buffer, and returns the last. */
     private static Message consume(MessageConsumer consumer, int count, int size) throws Exception {
-        Message m = null;
+        BytesMessage m = null;
+        byte[] body = new byte[size];
         for (int i = 0; i < count; i++) {
-            m = consumer.receive(60_000);
-            if (m.getBody(byte[].class).length != size || !m.getStringProperty("region").equals("north")
+            m = (BytesMessage) consumer.receive(60_000);
+            if (m.getBodyLength() != size || m.readBytes(body) != size || !m.getStringProperty("region").equals("north")
                     || m.getLongProperty("n") < 0 || !m.getBooleanProperty("urgent")) {
                 throw new IllegalStateException("wrong message " + i);
             }

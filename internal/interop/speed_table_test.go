@@ -1,0 +1,85 @@
+//go:build interop && unix
+
+package interop
+
+import (
+	"fmt"
+	"os"
+	"runtime"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/amqpjms/amqpjms/internal/bench/paired"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// A cost is the elapsed time of some messages, and the CPU time of the client's process.
+type cost struct {
+	messages     int
+	elapsed, cpu time.Duration
+}
+
+// stopwatch returns a function that returns the cost of the messages since now.
+func stopwatch(b *testing.B, messages int) func() cost {
+	cpu := func() time.Duration {
+		var u syscall.Rusage
+		assert.NoError(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
+		return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+	}
+	runtime.GC()
+	start, before := time.Now(), cpu()
+	return func() cost { return cost{messages, time.Since(start), cpu() - before} }
+}
+
+// A speedTable is a table of docs/performance.md.
+type speedTable struct {
+	paired.Settings
+	head []string
+	rows [][]string
+}
+
+func speedSettings(b *testing.B) paired.Settings {
+	s, err := paired.ReadSettings(os.Getenv)
+	require.NoError(b, err)
+	return s
+}
+
+// newSpeedTable returns a table with a column for our side, and two for each peer.
+func newSpeedTable(s paired.Settings, unit, ours string, peers ...string) *speedTable {
+	head := []string{unit + " a second (CPU time each)", ours}
+	for _, peer := range peers {
+		head = append(head, peer, "speedup")
+	}
+	return &speedTable{Settings: s, head: head}
+}
+
+// compare measures a row, if it is selected. The sides are in the order of the columns.
+func (t *speedTable) compare(name string, sides ...func() cost) {
+	const warmUpRounds = 2
+	if !t.Rows.MatchString(name) {
+		return
+	}
+	paired.Run(warmUpRounds, sides...)
+	row, times := []string{name}, make([][]float64, len(sides))
+	for side, costs := range paired.Run(t.Rounds, sides...) {
+		var cpus []float64
+		for _, c := range costs {
+			times[side] = append(times[side], c.elapsed.Seconds()/float64(c.messages))
+			cpus = append(cpus, float64(c.cpu.Microseconds())/float64(c.messages))
+		}
+		row = append(row, fmt.Sprintf("%s (%s µs)", paired.Whole(1/paired.Median(times[side])), paired.Whole(paired.Median(cpus))))
+		if side > 0 {
+			row = append(row, paired.Speedup(times[0], times[side]))
+		}
+	}
+	t.rows = append(t.rows, row)
+}
+
+func (t *speedTable) print() { fmt.Print(paired.Table(t.head, t.rows)) }
+
+// optimizeJVMs overrides the flags of the tests' JVMs, which are small and lack the optimizing compiler.
+func optimizeJVMs(b *testing.B) {
+	b.Setenv("_JAVA_OPTIONS", "-Xms2g -Xmx2g -XX:TieredStopAtLevel=4")
+}
