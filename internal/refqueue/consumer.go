@@ -42,6 +42,7 @@ func (q *Queue) Attach(link amqpjms.Link) (*Consumer, error) {
 		c.browsed.message = &message{} // its zero Ref is the start of the queue
 	} else {
 		c.member = q.groups.Open(c.selects)
+		q.members[c.member] = true
 	}
 	return c, nil
 }
@@ -90,17 +91,14 @@ func (c *Consumer) Settle(ref amqpjms.Ref, outcome amqpjms.Outcome) bool {
 	case amqpjms.Accepted:
 		q.consume(m)
 	case amqpjms.Rejected:
-		q.consume(m)
-		if q.options.DeadLetter != nil {
-			q.options.DeadLetter(q.outgoing(m, time.UnixMilli(m.arrived)))
-		}
+		q.reject(m)
 	case amqpjms.Released:
 		q.groups.Release(ref)
 	case amqpjms.ModifiedUndeliverableHere:
-		q.countFailure(m)
+		q.fail(m)
 		q.groups.Refuse(ref)
 	default: // ModifiedFailed, which is also the default outcome of a JMS link
-		q.countFailure(m)
+		q.fail(m)
 		q.groups.Release(ref)
 	}
 	return true
@@ -124,10 +122,11 @@ func (c *Consumer) Close() {
 	}
 	for _, e := range c.member.Held() {
 		if !e.pending { // otherwise its transaction decides
-			c.q.countFailure(e.message)
+			c.q.fail(e.message) // calls countFailure, up to a limit of deliveries
 		}
 	}
 	c.member.Close()
+	delete(c.q.members, c.member)
 }
 
 // A Transaction holds accepted messages, of any queues, until it ends. The zero Transaction is open
@@ -164,7 +163,7 @@ func (t *Transaction) Commit() {
 func (t *Transaction) Rollback() {
 	for _, a := range t.accepted {
 		a.m.pending = false
-		a.q.countFailure(a.m)
+		a.q.fail(a.m)
 		a.q.groups.Release(a.m.ref)
 	}
 	t.accepted = nil

@@ -9,6 +9,7 @@ package refqueue
 import (
 	"cmp"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/amqpjms/amqpjms"
@@ -26,8 +27,12 @@ type Options struct {
 	Priorities   bool                 // a higher JMSPriority goes first
 	LastValueKey string               // a message replaces the one with the same value of this property
 	NodeDefault  amqpjms.DeliveryMode // of messages that do not say whether they are durable
+	KeepsExpired bool                 // no message expires, as in a queue of dead letters
 
-	// DeadLetter, if not nil, gets the messages that consumers reject. They keep their original ttl
+	// DeliveryLimit, unless it is 0, rejects a message when so many of its deliveries have failed.
+	DeliveryLimit int32
+
+	// DeadLetter, if not nil, gets the messages that are rejected. They keep their original ttl
 	// and delay, which an [amqpjms.Change] can remove.
 	DeadLetter func(encoded []byte)
 }
@@ -35,9 +40,10 @@ type Options struct {
 // A Queue holds messages until they are consumed, replaced or expired.
 type Queue struct {
 	options  Options
-	groups   *amqpjms.Groups[entry]        // messages that are due
-	timers   timers                        // messages that are delayed or can expire
-	latest   map[amqpjms.GroupKey]*message // by last value
+	groups   *amqpjms.Groups[entry]                 // messages that are due
+	timers   timers                                 // messages that are delayed or can expire
+	latest   map[amqpjms.GroupKey]*message          // by last value
+	members  map[*amqpjms.GroupConsumer[entry]]bool // the open consumers, without browsers
 	arrivals uint64
 	raw      amqpjms.RawMessage // the message parsed last; too large to keep for each
 }
@@ -70,7 +76,7 @@ func inQueueOrder(a, b entry) int { return cmp.Compare(a.place, b.place) }
 
 // New returns an empty queue.
 func New(o Options) *Queue {
-	q := &Queue{options: o, latest: map[amqpjms.GroupKey]*message{}}
+	q := &Queue{options: o, latest: map[amqpjms.GroupKey]*message{}, members: map[*amqpjms.GroupConsumer[entry]]bool{}}
 	order := amqpjms.GroupOptions[entry]{Compare: inQueueOrder, DefaultGroup: o.Groups.DefaultGroup, Ungrouped: o.Ungrouped}
 	if o.Groups.Shared && o.Groups.Header != "" {
 		q.groups = amqpjms.NewShared(order)
@@ -83,22 +89,9 @@ func New(o Options) *Queue {
 // Publish adds a message that arrives now, and keeps encoded. After an error the queue is
 // unchanged, and the broker rejects the message.
 func (q *Queue) Publish(encoded []byte, now time.Time) error {
-	if err := q.raw.Parse(encoded); err != nil {
-		return err
-	}
-	delay, err := q.raw.DelayRequest(now)
-	if err != nil {
-		return err
-	}
-	expires, err := amqpjms.Consumer{}.ViewRaw(&q.raw, now).Expiration() // only on arrival, or a ttl would start again
-	if err != nil {
-		return err
-	}
-	m := &message{encoded: encoded, arrived: now.UnixMilli(), expires: cmp.Or(expires, never), timer: -1}
-	if m.group, err = q.groups.Key(&q.raw, q.options.Groups.Header); err != nil {
-		return err
-	}
-	if m.lastValue, err = q.raw.GroupKey(q.options.LastValueKey); err != nil {
+	m := &message{encoded: encoded, arrived: now.UnixMilli(), expires: never, timer: -1}
+	var delay amqpjms.DelayRequest
+	if err := q.read(m, &delay, now); err != nil {
 		return err
 	}
 	q.arrivals++
@@ -119,6 +112,58 @@ func (q *Queue) Publish(encoded []byte, now time.Time) error {
 		q.timers.start(m, min(delay.Time, m.expires))
 	}
 	return nil
+}
+
+// Check returns the error that Publish would, for a message whose transaction is still open.
+func (q *Queue) Check(encoded []byte, now time.Time) error {
+	return q.read(&message{encoded: encoded}, new(amqpjms.DelayRequest), now)
+}
+
+// read parses a message that arrives now, and sets its expiration, its keys and its delay.
+func (q *Queue) read(m *message, delay *amqpjms.DelayRequest, now time.Time) error {
+	if err := q.raw.Parse(m.encoded); err != nil {
+		return err
+	}
+	expires, err := amqpjms.Consumer{}.ViewRaw(&q.raw, now).Expiration() // only on arrival, or a ttl would start again
+	if err != nil {
+		return err
+	}
+	if expires != 0 && !q.options.KeepsExpired {
+		m.expires = expires
+	}
+	if *delay, err = q.raw.DelayRequest(now); err != nil {
+		return err
+	}
+	if m.group, err = q.groups.Key(&q.raw, q.options.Groups.Header); err != nil {
+		return err
+	}
+	m.lastValue, err = q.raw.GroupKey(q.options.LastValueKey)
+	return err
+}
+
+// Messages returns copies of the delayed, waiting and held messages, in the order of the queue.
+func (q *Queue) Messages(now time.Time) [][]byte {
+	q.Advance(now)
+	var all []entry
+	for _, m := range q.timers {
+		if m.ref == (amqpjms.Ref{}) {
+			all = append(all, entry{m.place, m})
+		}
+	}
+	for _, e := range q.groups.Messages() {
+		all = append(all, e)
+	}
+	for member := range q.members {
+		for _, e := range member.Held() {
+			all = append(all, e)
+		}
+	}
+	slices.SortFunc(all, inQueueOrder)
+	copies := make([][]byte, len(all))
+	for i, e := range all {
+		copies[i] = q.outgoing(e.message, now)
+	}
+	return copies
 }
 
 // Advance admits the messages that are due and removes those that have expired. It returns when it
@@ -159,6 +204,24 @@ func (q *Queue) remove(m *message) {
 func (q *Queue) consume(m *message) {
 	q.groups.Settle(m.ref)
 	q.remove(m)
+}
+
+// reject ends the last delivery of a held message, and makes it a dead letter.
+func (q *Queue) reject(m *message) {
+	q.consume(m)
+	if q.options.DeadLetter != nil {
+		q.options.DeadLetter(q.outgoing(m, time.UnixMilli(m.arrived)))
+	}
+}
+
+// fail notes that the delivery of a held message has failed. At the delivery limit it rejects the
+// message, and returning that then does nothing.
+func (q *Queue) fail(m *message) {
+	if limit := q.options.DeliveryLimit; limit > 0 && q.parse(m).Header.JMSXDeliveryCount() >= limit {
+		q.reject(m)
+	} else {
+		q.countFailure(m)
+	}
 }
 
 // countFailure counts a failed delivery of a held message. Call it before the message returns.

@@ -264,6 +264,53 @@ func TestRejectedMessageIsADeadLetter(t *testing.T) {
 	dead.gets(dead.consumer(""), "a/1")
 }
 
+func TestDeliveryLimit(t *testing.T) {
+	for name, fail := range map[string]func(*Consumer, amqpjms.Ref){
+		"modified": func(c *Consumer, r amqpjms.Ref) { c.Settle(r, amqpjms.ModifiedFailed) },
+		"refused":  func(c *Consumer, r amqpjms.Ref) { c.Settle(r, amqpjms.ModifiedUndeliverableHere) },
+		"closed":   func(c *Consumer, _ amqpjms.Ref) { c.Close() },
+		"rolled back": func(c *Consumer, r amqpjms.Ref) {
+			var tx Transaction
+			tx.Accept(c, r)
+			tx.Rollback()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b, dead := newBroker(t, assigned, sent{body: "a", ttl: 100}), 0
+			b.options.DeliveryLimit, b.options.DeadLetter = 2, func([]byte) { dead++ }
+			for _, want := range []string{"a/1", "a/2"} {
+				require.Zero(t, dead)
+				c := b.consumer("")
+				b.gets(c, want)
+				fail(c, b.refs["a"])
+			}
+			require.Equal(t, 1, dead)
+			b.isEmpty()
+		})
+	}
+}
+
+func TestKeepsExpired(t *testing.T) {
+	b := newBroker(t, assigned)
+	b.options.KeepsExpired = true
+	b.send(sent{body: "a", ttl: 100})
+	b.now = 200
+	b.gets(b.consumer(""), "a/1")
+}
+
+func TestMessagesAreThoseThatRemain(t *testing.T) {
+	b := newBroker(t, assigned, sent{body: "delayed", delay: 500}, sent{body: "held", ttl: 500})
+	b.gets(b.consumer(""), "held/1")
+	b.send(sent{body: "expired", ttl: 100}, sent{body: "waiting", ttl: 500}, sent{body: "urgent", priority: 9})
+	var got []any
+	for _, encoded := range b.Messages(at(200)) {
+		var m amqp.Message
+		require.NoError(t, m.UnmarshalBinary(encoded))
+		got = append(got, m.Value)
+	}
+	require.Equal(t, []any{"urgent", "delayed", "held", "waiting"}, got)
+}
+
 func TestDeadLetterKeepsItsModeAndWasAcquired(t *testing.T) {
 	const onlyFirstAcquirer = "\x00\x53\x70\xc0\x05\x04@@@\x41"
 	b, dead := newBroker(t, assigned), newBroker(t, assigned)
