@@ -15,14 +15,20 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestAPI compares the package's exported names with testdata/api.txt. After an intended change,
-// run it with UPDATE_API=1.
+// TestAPI compares the exported names of each public package with its testdata/api.txt. After an
+// intended change, run it with UPDATE_API=1.
 func TestAPI(t *testing.T) {
-	exported := exportedAPI(t)
-	if os.Getenv("UPDATE_API") != "" {
-		require.NoError(t, os.WriteFile(filepath.Join("testdata", "api.txt"), []byte(strings.Join(exported, "\n")+"\n"), 0o644))
+	for _, dir := range []string{".", "amqpjmstest"} {
+		checkAPI(t, dir)
 	}
-	b, err := os.ReadFile(filepath.Join("testdata", "api.txt"))
+}
+
+func checkAPI(t *testing.T, dir string) {
+	exported, list := exportedAPI(t, dir), filepath.Join(dir, "testdata", "api.txt")
+	if os.Getenv("UPDATE_API") != "" {
+		require.NoError(t, os.WriteFile(list, []byte(strings.Join(exported, "\n")+"\n"), 0o644))
+	}
+	b, err := os.ReadFile(list)
 	require.NoError(t, err)
 	listed := strings.Split(strings.TrimSuffix(string(b), "\n"), "\n")
 	require.Empty(t, without(exported, listed), "exported and not listed")
@@ -36,8 +42,8 @@ func without(lines, others []string) string {
 
 // exportedAPI returns a sorted line for each exported constant, variable, function, type, field and
 // method.
-func exportedAPI(t *testing.T) []string {
-	files, err := filepath.Glob("*.go")
+func exportedAPI(t *testing.T, dir string) []string {
+	files, err := filepath.Glob(filepath.Join(dir, "*.go"))
 	require.NoError(t, err)
 	var lines []string
 	for _, name := range files {

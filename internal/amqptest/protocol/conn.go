@@ -171,7 +171,7 @@ func (c *Conn) open(fields [][]byte) error {
 	}
 	c.send(0, composite(performOpen, wire.AppendString(nil, "amqptest"), nil, frameMax, channelMax, idle, nil, nil, offers, nil, Fields(g.Properties)))
 	if g.Close != nil {
-		c.send(0, composite(performClose, g.Close))
+		c.Close(g.Close)
 		return io.EOF
 	}
 	return nil
@@ -226,6 +226,9 @@ func (c *Conn) end(channel uint16) {
 	}
 	delete(c.sessions, channel)
 }
+
+// Close sends a close with an encoded error, which may be nil. Call [Conn.End] too.
+func (c *Conn) Close(failure []byte) { c.send(0, composite(performClose, failure)) }
 
 // End ends all sessions, as the connection is gone.
 func (c *Conn) End() {

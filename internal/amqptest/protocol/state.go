@@ -77,6 +77,11 @@ func Failure(condition string, info map[string][]byte) []byte {
 	return composite(describesError, wire.AppendSymbol(nil, condition), nil, Fields(info))
 }
 
+// Explained returns an encoded error with a description.
+func Explained(condition, description string) []byte {
+	return composite(describesError, wire.AppendSymbol(nil, condition), wire.AppendString(nil, description))
+}
+
 // A Control is a message to a coordinator: a declare, or else a discharge [amqp 4.5].
 type Control struct {
 	Declare     bool

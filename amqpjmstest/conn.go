@@ -1,0 +1,141 @@
+package amqpjmstest
+
+import (
+	"errors"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
+	"github.com/amqpjms/amqpjms/internal/wire"
+)
+
+// What Artemis says in its open.
+const (
+	product  = "apache-activemq-artemis"
+	maxFrame = 128 << 10
+)
+
+// A connection is the broker's end of a socket. As a [protocol.Handler], it passes what the client does to
+// its senders and receivers, which are named for the client's role.
+type connection struct {
+	broker   *Broker
+	socket   *socket
+	protocol *protocol.Conn
+	clientID string
+	greeted  bool // the client has sent a protocol header
+	ended    bool
+
+	senders      map[*protocol.Link]*sender
+	receivers    map[*protocol.Link]*receiver
+	temporaries  map[*protocol.Link]amqpjms.Destination // by the link that made them
+	transactions map[string]*transaction                // by id
+}
+
+func (b *Broker) newConnection() *connection {
+	c := &connection{
+		broker:       b,
+		senders:      map[*protocol.Link]*sender{},
+		receivers:    map[*protocol.Link]*receiver{},
+		temporaries:  map[*protocol.Link]amqpjms.Destination{},
+		transactions: map[string]*transaction{},
+	}
+	c.socket = newSocket(c)
+	c.protocol = protocol.NewConn(c, c.socket.send)
+	b.connections[c] = true
+	return c
+}
+
+func (c *connection) receive(f protocol.Frame) {
+	c.greeted = true
+	if c.protocol.Receive(f) != nil {
+		c.end()
+	}
+}
+
+// cut loses the frames that the client has not read, and ends the connection. Unlike a network, it sends a
+// close. Only that tells a Client that its messages are back, for which UntilEmpty would wait 75 s.
+func (c *connection) cut() {
+	c.socket.unread = nil
+	c.protocol.Close(protocol.Explained("amqp:connection:forced", "amqpjmstest: the connection was cut"))
+	c.end()
+}
+
+// end ends all links. The client can still read what was sent before.
+func (c *connection) end() {
+	c.ended = true
+	c.protocol.End()
+	delete(c.broker.connections, c)
+	c.socket.readable.Broadcast()
+}
+
+func (c *connection) Authenticate(_, _ string) bool { return true }
+
+func (c *connection) Open(o protocol.Open) protocol.Greeting {
+	for other := range c.broker.connections {
+		if other.clientID == o.Container && o.Container != "" {
+			return protocol.ContainerInUse()
+		}
+	}
+	c.clientID = o.Container
+	return protocol.Greeting{MaxFrame: maxFrame, Properties: map[string][]byte{"product": wire.AppendString(nil, product)}}
+}
+
+func (c *connection) Begin(int) bool { return true }
+
+func (c *connection) Attach(l *protocol.Link) {
+	asked, err := amqpjms.ParseAttach(l.Encoded)
+	switch {
+	case err != nil:
+	case l.Receiver:
+		err = c.attachReceiver(l, asked)
+	default:
+		err = c.attachSender(l, asked)
+	}
+	if err != nil {
+		l.Refuse(protocol.Explained(conditionOf(err), err.Error()))
+	}
+}
+
+func (c *connection) Flow(l *protocol.Link, drain bool) { c.receivers[l].flow(drain) }
+
+func (c *connection) Transfer(l *protocol.Link, t protocol.Transfer) {
+	if s := c.senders[l]; s != nil {
+		s.transfer(t)
+	}
+}
+
+func (c *connection) Disposition(l *protocol.Link, deliveries []uint32, s protocol.State) {
+	for _, id := range deliveries {
+		c.receivers[l].settle(id, s)
+	}
+}
+
+func (c *connection) Detach(l *protocol.Link, closed bool) {
+	if r := c.receivers[l]; r != nil {
+		r.detach(closed)
+	}
+	if d, made := c.temporaries[l]; made {
+		c.broker.deleteTemporary(d)
+	}
+	for id, t := range c.transactions {
+		if t.coordinator == l { // [amqp 4.2]
+			c.rollBack(id)
+		}
+	}
+	delete(c.senders, l)
+	delete(c.receivers, l)
+	delete(c.temporaries, l)
+}
+
+// A refusal is an error that has a condition of AMQP.
+type refusal struct{ condition, why string }
+
+func (r refusal) Error() string { return r.why }
+
+// conditionOf returns the condition with which the broker refuses a link or rejects a message.
+func conditionOf(err error) string {
+	var r refusal
+	if errors.As(err, &r) {
+		return r.condition
+	}
+	return "amqp:invalid-field"
+}

@@ -1,0 +1,44 @@
+// Package amqpjmstest provides an in-memory broker for the tests of programs that use an
+// [amqpjms.Client]. It needs no Java, no container and no socket. It is for tests only.
+//
+//	broker := amqpjmstest.NewBroker()
+//	defer broker.Close()
+//	client, err := amqpjms.Dial(ctx, "amqp://test", broker.Options())
+//
+// The Client is the real one, and speaks AMQP to the [Broker]. To call a handler without any Client,
+// make its argument with [View].
+//
+// # What the broker does
+//
+// It has queues, topics, durable and shared subscriptions, no-local, temporary destinations, delays,
+// expiry, priorities, assigned groups, selectors, browsers, delivery counts and transactions. It
+// takes any user and password, and refuses a client id that is in use.
+//
+// It follows ActiveMQ Artemis with its default settings, and names itself so to the Client:
+//
+//   - A queue or topic exists as soon as it is used. A topic without subscriptions drops its messages.
+//   - A rejected message moves to the queue "DLQ", where it never expires.
+//   - So does a message whose tenth delivery fails. A delivery fails if its consumer hands it back as
+//     failed, or if its acceptance is rolled back. The retries of a Client are all part of one delivery.
+//   - A message that returns after a cut keeps its delivery count, so it does not look redelivered.
+//     Artemis counts some lost connections, but a handler cannot rely on that.
+//   - The consumers of a queue take turns. A group stays with its first consumer until that leaves.
+//   - The selector of a subscription reads JMSPriority as AMQPriority; see [amqpjms.Consumer.Check].
+//
+// Unlike Artemis, it deletes a message that expires, refuses one for a temporary destination that has
+// ended, and adds no annotations to a dead letter. It has no wildcards, no addresses of the form a::b,
+// no permissions and no TLS. Its queues are never full.
+//
+// A Client whose ClientOptions.Peer is set refuses what that peer lacks, such as a delay for RabbitMQ.
+// The Broker understands the addresses of each predefined peer, but takes on none of its habits.
+//
+// # Time
+//
+// Inside [testing/synctest.Test], a delay of an hour passes at once, and so do the Client's pauses
+// before it retries or reconnects. Make the Broker and its Clients inside the bubble, and close the
+// Clients before it ends. The Broker has no goroutine, and an idle connection needs no heartbeats, so
+// a test that waits for a message which never comes fails at once, as a deadlock.
+//
+// A Client accepts a message a moment after its handler has returned. So before you look at
+// [Broker.Messages], call [testing/synctest.Wait], or let Consume return.
+package amqpjmstest
