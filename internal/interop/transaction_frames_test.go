@@ -146,8 +146,9 @@ func TestBrokersAcceptTransfersInTheirTransaction(t *testing.T) {
 					return err
 				}))
 				log.next(t, "^client: 005314.*005334")
-				require.Regexp(t, "005334.*00532445$", log.next(t, "^broker: 005315"))
-				log.next(t, "^client: "+dischargeFrame)
+				// While a broker is slow to answer, the Client pings it, so the answers to those may come first.
+				log.next(t, "^broker: 005315.*005334.*00532445$")
+				log.next(t, "^client: "+dischargeFrame+".*42$")
 			})
 		}
 	}, schedulingActiveMQ(), installedArtemis(), installedBrokerJ(), brokerJ())
