@@ -137,6 +137,9 @@ func (s *consumption) failed(ctx context.Context, part []*work, err error) decis
 	case curable && (s.options.Attempts == 0 || attempt < s.options.Attempts):
 		log.WarnContext(ctx, "amqpjms: handler failed, will retry", "attempt", attempt, "error", err)
 		s.monitor.retried.Add(int64(len(part)))
+		if s.tx != nil {
+			s.tx.history.attempted(d)
+		}
 		return tryAgain()
 	case len(part) > 1:
 		log.WarnContext(ctx, "amqpjms: batch failed, will handle its halves", "error", err)
@@ -144,7 +147,7 @@ func (s *consumption) failed(ctx context.Context, part []*work, err error) decis
 	case s.options.DeadLetter.IsZero():
 		log.ErrorContext(ctx, "amqpjms: message given up and rejected", "error", err)
 		if s.tx != nil {
-			s.tx.history.rejected(d)
+			s.tx.history.forget(d)
 		}
 		return settleAs(Rejected)
 	}

@@ -10,10 +10,20 @@ const maxHistory = 10_000
 
 // A commitHistory remembers the messages of refused commits over the attaches of one ConsumeTx. They are
 // committed singly from then on, which shows the one that the broker refuses.
+//
+// Each refusal ends the run, so it also keeps the attempts of the other messages for the next one.
+// Otherwise a few refused messages would have them all start again and again.
 type commitHistory struct {
 	mu       sync.Mutex
-	attach   int // counts the runs
+	attach   int  // counts the runs
+	refused  bool // a commit of this run
 	messages map[uint64]refusedCommit
+	attempts map[uint64]pastAttempts
+}
+
+type pastAttempts struct {
+	count  int
+	attach int // the last in which a message had them
 }
 
 type refusedCommit struct {
@@ -35,13 +45,28 @@ func (h *commitHistory) attached() {
 	if h.attach++; h.messages == nil {
 		h.messages = map[uint64]refusedCommit{}
 	}
+	if !h.refused || len(h.attempts) > maxHistory {
+		h.attempts = map[uint64]pastAttempts{}
+	}
+	h.refused = false
 }
 
-// recall has a message that was refused alone start with that failure, so that it counts as an attempt.
-// Of several with the same bytes only one does, and none if a first commit may have taken the right one.
+// attempted notes a failure that counts toward Attempts, and is not the last.
+func (h *commitHistory) attempted(w *work) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.attempts[w.sum] = pastAttempts{w.retries + 1, h.attach}
+}
+
+// recall gives a message its earlier attempts. One that was refused alone starts with that failure, so
+// that it counts too. Of several with the same bytes only one does, and none if a first commit may have
+// taken the right one.
 func (h *commitHistory) recall(w *work) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if past, ok := h.attempts[w.sum]; ok && past.attach < h.attach && w.err == nil {
+		w.retries, h.attempts[w.sum] = past.count, pastAttempts{past.count, h.attach}
+	}
 	r := h.messages[w.sum]
 	mayBeCommitted := r.retries == 0 && errors.Is(r.err, ErrOutcomeUnknown) && !errors.Is(r.err, ErrNotAccepted)
 	if r.err == nil || w.err != nil || r.attach == h.attach || mayBeCommitted && w.mayBeNew() {
@@ -51,11 +76,13 @@ func (h *commitHistory) recall(w *work) {
 	h.messages[w.sum] = r
 }
 
-// rejected forgets the attempts of a message, which must reach the handler if it is sent again.
-func (h *commitHistory) rejected(w *work) {
-	if h.has(w) {
-		h.mu.Lock()
-		defer h.mu.Unlock()
+// forget drops the attempts of a message that is settled outside a transaction. It must reach the handler
+// if it comes again.
+func (h *commitHistory) forget(w *work) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.attempts, w.sum)
+	if _, ok := h.messages[w.sum]; ok {
 		h.messages[w.sum] = refusedCommit{}
 	}
 }
@@ -67,11 +94,13 @@ func (h *commitHistory) note(units []*txUnit, err error) {
 	if len(h.messages) > maxHistory {
 		clear(h.messages)
 	}
+	h.refused = h.refused || errors.Is(err, errCommitRefused)
 	for _, u := range units {
 		switch {
 		case u.err != nil:
 		case err == nil:
 			delete(h.messages, u.input.sum)
+			delete(h.attempts, u.input.sum)
 		case !errors.Is(err, errCommitRefused):
 		case len(units) == 1:
 			now := refusedCommit{retries: u.input.retries, err: err}

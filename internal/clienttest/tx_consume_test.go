@@ -154,6 +154,26 @@ func TestConsumeTxCountsRefusedCommitsAcrossAttaches(t *testing.T) {
 	})
 }
 
+// A refused commit makes the Client attach again, and the broker then delivers all held messages anew.
+func TestConsumeTxKeepsTheAttemptsOfOthersAfterARefusedCommit(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		g.broker.Commit = refuseCommits
+		g.dial()
+		g.publish("q", "failing", "poison")
+		o, failures := deadAfter(4), 0
+		o.UntilEmpty, o.Backoff = true, func(int) time.Duration { return time.Second }
+		require.NoError(t, <-g.consumeTx(o, func(ctx context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+			if textIn(v) == "poison" {
+				return relay(ctx, tx, v)
+			}
+			failures++
+			return errors.New("no luck")
+		}))
+		require.ElementsMatch(t, []string{"failing", "poison"}, g.queued("dead"))
+		require.Equal(t, 4, failures)
+	})
+}
+
 func TestConsumeTxHandlesARejectedMessageThatIsSentAgain(t *testing.T) {
 	withTxRig(t, func(t *testing.T, g *rig) {
 		g.broker.Commit = refuseCommits
