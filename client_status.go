@@ -23,6 +23,10 @@ type Status struct {
 	// include requests, replies and dead letters.
 	Sent, NotSent, Unknown int64
 
+	// Blocked is how long the oldest waiting send has waited for the broker to take more, or 0 if none
+	// waits. It does not affect Err. Waiting for a connection or an outcome does not count.
+	Blocked time.Duration
+
 	Consumers []ConsumerStatus // those that run now, oldest first
 }
 
@@ -49,6 +53,7 @@ func (c *Client) Status() Status {
 	s := Status{Address: k.address, Reconnects: c.reconnects}
 	c.mu.Unlock()
 	s.Sent, s.NotSent, s.Unknown = c.sends.sent.Load(), c.sends.notSent.Load(), c.sends.unknown.Load()
+	s.Blocked = k.transport.Blocked()
 	down := context.Cause(c.life)
 	if down == nil && k.lost() {
 		down = fmt.Errorf("amqpjms: not connected: %w", escaped(cmp.Or(outage, k.lossError())))

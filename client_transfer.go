@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/Azure/go-amqp"
 )
@@ -45,10 +46,11 @@ func (s *sender) takeTurn(ctx context.Context, size int) error {
 	if err := s.fits(size); err != nil {
 		return err
 	}
+	since := time.Now()
 	if err := s.gate.enter(ctx); err != nil {
 		return err
 	}
-	if err := s.link.AwaitRoom(ctx); err != nil {
+	if err := s.link.AwaitRoom(ctx, since); err != nil {
 		s.gate.leave()
 		return fmt.Errorf("the broker takes no more messages for now (flow control): %w", err)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/throttle"
@@ -176,7 +177,7 @@ func (l *lane) awaitCredit(ctx context.Context) error {
 		return err
 	}
 	defer l.turn.leave()
-	return l.coordinator.link.AwaitRoom(ctx)
+	return l.coordinator.link.AwaitRoom(ctx, time.Now())
 }
 
 // commit returns the verdict on the transaction's messages. With mayFailLate, a rejection proves nothing.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
@@ -42,6 +43,47 @@ func TestClientSendWaitsForRoom(t *testing.T) {
 		require.NoError(t, errors.Join(<-one, <-other))
 		g.consume(fromQueue("q"), nil, nil)
 		require.Equal(t, "first patient patient", g.handled.String())
+	})
+}
+
+func TestStatusShowsHowLongTheOldestSendIsBlocked(t *testing.T) {
+	text := func() *amqpjms.Message { return amqpjms.NewText("") }
+	withRigs(t, map[string]func(*amqptest.Broker, string){
+		"credit": (*amqptest.Broker).TakeCredit,
+		"window": (*amqptest.Broker).TakeWindow,
+	}, func(t *testing.T, g *rig, block func(*amqptest.Broker, string)) {
+		g.dial()
+		require.NoError(t, g.sendText("q", ""))
+		block(g.broker, "q")
+		time.Sleep(time.Minute)
+		require.Zero(t, g.Status().Blocked, "no send waits")
+
+		first := inBackground(func() error { return g.sendText("q", "gives up after a minute") })
+		time.Sleep(40 * time.Second)
+		second := inBackground(func() error {
+			_, err := g.SendAll(t.Context(), toQueue("q"), []*amqpjms.Message{text(), text()})
+			return err
+		})
+		require.Equal(t, 40*time.Second, g.Status().Blocked)
+		requireFate(t, <-first, amqpjms.ErrNotSent)
+		synctest.Wait()
+		require.Equal(t, 20*time.Second, g.Status().Blocked, "that of the second")
+		require.NoError(t, g.Status().Err)
+
+		g.broker.Unblock("q")
+		require.NoError(t, <-second)
+		require.Zero(t, g.Status().Blocked)
+	})
+}
+
+func TestStatusIsNotBlockedByALateOutcome(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.NeverSettles = true
+		g.dial()
+		sent := inBackground(func() error { return g.sendText("q", "") })
+		time.Sleep(time.Second)
+		require.Zero(t, g.Status().Blocked)
+		requireFate(t, <-sent, amqpjms.ErrOutcomeUnknown)
 	})
 }
 

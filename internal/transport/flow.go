@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"math"
+	"time"
 )
 
 // openWindow is the incoming-window of every peer as go-amqp sees it.
@@ -27,11 +28,31 @@ type heldFrame struct {
 
 // AwaitRoom waits until the peer allows the start of another message, or the link is sealed. Its only
 // error is that of ctx. Callers must take turns, each until [Link.AwaitDelivery] has returned. The
-// Conn then holds back at most one message of the link.
-func (l *Link) AwaitRoom(ctx context.Context) error {
+// Conn then holds back at most one message of the link. since is when the caller began to wait for its turn.
+func (l *Link) AwaitRoom(ctx context.Context, since time.Time) error {
 	l.conn.mu.Lock()
 	defer l.conn.mu.Unlock()
-	return l.await(ctx, func() bool { return l.credit.left > 0 && l.session.window.left > 0 })
+	l.waiting = since
+	defer func() { l.waiting = time.Time{} }()
+	return l.await(ctx, l.hasRoom)
+}
+
+func (l *Link) hasRoom() bool { return l.credit.left > 0 && l.session.window.left > 0 }
+
+// Blocked returns the longest time for which a message has been waiting for the peer to allow its start,
+// or its next frame. It is 0 if none waits.
+func (c *Conn) Blocked() (longest time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, l := range c.links {
+		if !l.sealed && !l.waiting.IsZero() && !l.hasRoom() {
+			longest = max(longest, time.Since(l.waiting))
+		}
+		if s := l.session; len(s.held) > 0 {
+			longest = max(longest, time.Since(s.heldSince))
+		}
+	}
+	return longest
 }
 
 // admit counts a transfer, and reports whether it goes out now. Conn.mu is held.
@@ -51,6 +72,9 @@ func (l *Link) admit(f *frame, first bool) bool {
 		l.worn.Store(true)
 	}
 	if s.window.left <= 0 {
+		if len(s.held) == 0 {
+			s.heldSince = time.Now()
+		}
 		s.held = append(s.held, heldFrame{l, append(f.appendHead(nil, nil), f.payload...)})
 		return false
 	}
@@ -88,7 +112,7 @@ func (c *Conn) incomingFlow(f *frame) {
 func (c *Conn) resume(s *session) {
 	for len(s.held) > 0 && s.window.left > 0 && !c.saidBye {
 		c.out = append(c.out, s.held[0].encoded...)
-		s.held[0], s.held = heldFrame{}, s.held[1:]
+		s.held[0], s.held, s.heldSince = heldFrame{}, s.held[1:], time.Now()
 		s.window.use()
 		c.filled.Signal()
 	}

@@ -3,6 +3,7 @@ package transport
 import (
 	"math"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -25,7 +26,7 @@ func TestMessageLargerThanWindow(t *testing.T) {
 		s := d.sender()
 		d.flow(0, 1, u(0), u(10))
 		d.send(s, 2000)
-		room := start(func() error { return d.wrapped.Link("n").AwaitRoom(d.t.Context()) })
+		room := start(func() error { return d.wrapped.Link("n").AwaitRoom(d.t.Context(), time.Now()) })
 		for seen := uint32(1); seen <= 5; seen++ {
 			require.Len(d.t, d.heard(performTransfer), int(seen))
 			require.Empty(d.t, room)
@@ -45,7 +46,7 @@ func TestAwaitRoomEndsWithLink(t *testing.T) {
 		withDuet(t, true, func(d *duet) {
 			d.sender()
 			d.flow(0, 0, u(0), u(10))
-			d.call(func() error { return d.wrapped.Link("n").AwaitRoom(d.soon()) }, end)
+			d.call(func() error { return d.wrapped.Link("n").AwaitRoom(d.soon(), time.Now()) }, end)
 		})
 	}
 }

@@ -27,7 +27,7 @@ func TestGoAMQP(t *testing.T) {
 			s := d.sender()
 			d.send(s, 1)
 			d.flow(0, 100, u(0), u(0))
-			if d.wrapped == nil || d.wrapped.Link("n").AwaitRoom(d.soon()) == nil {
+			if d.wrapped == nil || d.wrapped.Link("n").AwaitRoom(d.soon(), time.Now()) == nil {
 				d.send(s, 1)
 			}
 			return len(d.heard(performTransfer)) == 1

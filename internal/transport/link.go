@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
@@ -32,6 +33,7 @@ type Link struct {
 	mixed      bool // see Mixed
 	sealed     bool
 	credit     allowance // of a sender
+	waiting    time.Time // since when the caller of AwaitRoom has waited, or zero
 	midway     bool      // go-amqp has written only a part of a sender's message
 	unsettled  ledger
 	tracked    bool   // see MarkTracked; in mode second, go-amqp always does that

@@ -3,6 +3,7 @@ package transport
 import (
 	"maps"
 	"math"
+	"time"
 )
 
 // A session is a session that go-amqp has begun. Conn.mu guards it.
@@ -10,8 +11,9 @@ type session struct {
 	links []*Link // those that go-amqp has not detached
 	next  []byte  // a begin on the same channel, which waits for the end of this session
 
-	window allowance // of transfer frames
-	held   []heldFrame
+	window    allowance // of transfer frames
+	held      []heldFrame
+	heldSince time.Time // when the first of them began to wait for more window
 
 	transacting
 	standsIn bool // standInID means lastID
