@@ -85,6 +85,11 @@ func (e *permanentError) Is(target error) bool { return target == ErrPermanent }
 // and retried while the message's group waits. The handler's context ends when the link is lost or
 // Grace is over. Consume returns an error for a consumer that [Consumer.Check] or the broker refuses,
 // refused credentials, a message over MaxMessageSize, which stays at the broker, and [ErrGraceOverrun].
+//
+// An error that matches [ErrRedeliver] hands the message back as a failed delivery, and its group goes on
+// without it. The broker may then give it to another consumer. At its own delivery limit it may delete
+// the message, whatever DeadLetter says. This does not count toward Attempts or Limit, and [Permanent]
+// outranks it. For a browser, a stream of RabbitMQ or a pre-settled message it is an error like any other.
 func (c *Client) Consume(ctx context.Context, from Consumer, o *ConsumeOptions, handle func(context.Context, View) error) error {
 	if handle == nil {
 		return errNilHandler()
@@ -98,6 +103,7 @@ func (c *Client) Consume(ctx context.Context, from Consumer, o *ConsumeOptions, 
 // A handler that returns nil accepts all its messages, and may keep the slice. An error retries the
 // whole batch, so the handler must undo or tolerate what it has done. After a [Permanent] error or the
 // last attempt, each half is handled as a new batch, in order. Only a message that fails alone is given up.
+// [ErrRedeliver] hands back the whole batch.
 func (c *Client) ConsumeBatches(ctx context.Context, from Consumer, o *ConsumeOptions, handle func(context.Context, []View) error) error {
 	if handle == nil {
 		return errNilHandler()

@@ -127,6 +127,12 @@ func (s *consumption) failed(ctx context.Context, part []*work, err error) decis
 			return skipAs(Released)
 		}
 		return tryAgain() // it is released with the rest, in order
+	case curable && errors.Is(err, ErrRedeliver) && s.canRedeliver(d):
+		log.WarnContext(ctx, "amqpjms: message handed back to the broker", "error", err)
+		if s.tx != nil {
+			s.tx.history.forget(d)
+		}
+		return handBack()
 	case curable && s.ending() && !s.preSettled(): // the end may be why it failed
 		log.WarnContext(ctx, "amqpjms: handler failed while its link was ending, the message returns to the broker", "error", err)
 		return tryAgain()
@@ -152,6 +158,12 @@ func (s *consumption) failed(ctx context.Context, part []*work, err error) decis
 		return settleAs(Rejected)
 	}
 	return s.moveToDeadLetters(ctx, log.With("to", s.options.DeadLetter.String()), d, err)
+}
+
+// canRedeliver reports whether the broker would deliver a message again that is handed back.
+func (s *consumption) canRedeliver(w *work) bool {
+	_, hasOffset := streamOffset(w.view)
+	return !s.workers.Consumer.Browse && !s.preSettled() && !(hasOffset && s.stream != nil)
 }
 
 // moveToDeadLetters accepts a message once it is copied to the dead-letter queue, or in one transaction

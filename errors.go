@@ -24,7 +24,8 @@ const (
 	ErrOutcomeUnknown = reason("outcome unknown")          // the message may have arrived, or arrive later
 	ErrGraceOverrun   = reason("handlers outlasted the grace")
 	ErrUnauthorized   = reason("the broker refused the credentials")
-	ErrPermanent      = reason("retrying cannot help") // see Permanent
+	ErrPermanent      = reason("retrying cannot help")      // see Permanent
+	ErrRedeliver      = reason("handed back to the broker") // for a handler to return; see Client.Consume
 )
 
 // A reason is an error that can be a constant.

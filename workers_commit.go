@@ -30,6 +30,9 @@ const errCommitRefused = reason("the broker refused the commit")
 // errBlameless marks a failure that is not known to be the message's own. It does not count as an attempt.
 const errBlameless = reason("the message may not be at fault")
 
+// commits reports whether a message is accepted in a transaction.
+func (r *workRun) commits(w *work) bool { return r.tx != nil && w.decision == settleAs(Accepted) }
+
 // awaitCommit frees the handler of a job whose message is to be accepted in a transaction.
 func (r *workRun) awaitCommit(j *job) *job {
 	r.mu.Lock()

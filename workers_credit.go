@@ -140,9 +140,11 @@ func (r *workRun) settled(works []*work, err error) {
 		if w.pauses > 1 {
 			r.failing--
 		}
-		switch {
-		case w.paced: // it was counted when it first returned
+		if w.paced {
 			r.paced--
+		}
+		switch {
+		case w.paced && w.isRepeat(): // it was counted when it first returned
 		case w.decision.step != stepSettle:
 		case w.err == nil:
 			r.tally.handled.Add(1)

@@ -58,7 +58,7 @@ func (e *emptyWatch) endQuestion() { e.asking, e.sent = time.Time{}, false }
 
 // watchSettled notes a message that is no longer held. r.mu is held.
 func (r *workRun) watchSettled(w *work) {
-	if committed := r.tx != nil && w.decision == settleAs(Accepted); !committed && !r.returns(w.decision.outcome) {
+	if !r.commits(w) && !r.returns(w.decision.outcome) {
 		r.empty.lastSettled = r.empty.held[w]
 	}
 	delete(r.empty.held, w)
@@ -73,7 +73,7 @@ func (r *workRun) watchArrival(w *work) {
 	}
 	r.tally.lostLinks = slices.DeleteFunc(r.tally.lostLinks, func(l lostLink) bool { return l.isBack(w, who) })
 	switch {
-	case w.returns == 0:
+	case !w.isRepeat():
 		e.lastNew = w.arrived
 	case w.returns >= mostReturns && w.arrived.Sub(e.lastNew) > time.Second && !e.holdsNew():
 		r.unconfirmed(fmt.Sprintf("the broker has delivered a message again %d times after it was given up: set ConsumeOptions.DeadLetter", w.returns))
@@ -82,7 +82,7 @@ func (r *workRun) watchArrival(w *work) {
 
 func (e *emptyWatch) holdsNew() bool {
 	for w := range e.held {
-		if w.returns == 0 {
+		if !w.isRepeat() {
 			return true
 		}
 	}

@@ -19,11 +19,12 @@ type decision struct {
 type step uint8
 
 const (
-	stepRetry  step = iota // try again after a pause, or release if the run ends first
-	stepWait               // likewise, but it was no attempt
-	stepHalve              // handle each half as a batch of its own
-	stepSettle             // they are handled or given up
-	stepSkip               // settle them, but count them as neither
+	stepRetry    step = iota // try again after a pause, or release if the run ends first
+	stepWait                 // likewise, but it was no attempt
+	stepHalve                // handle each half as a batch of its own
+	stepSettle               // they are handled or given up
+	stepSkip                 // settle them, but count them as neither
+	stepHandBack             // likewise, and it is no surprise if they come back
 )
 
 func tryAgain() decision          { return decision{step: stepRetry} }
@@ -31,6 +32,7 @@ func tryAgainUncounted() decision { return decision{step: stepWait} }
 func halve() decision             { return decision{step: stepHalve} }
 func settleAs(o Outcome) decision { return decision{stepSettle, o} }
 func skipAs(o Outcome) decision   { return decision{stepSkip, o} }
+func handBack() decision          { return decision{stepHandBack, ModifiedFailed} }
 
 func (d decision) final() bool { return d.step >= stepSettle }
 
@@ -99,18 +101,22 @@ func (r *workRun) handled(j *job, d decision, err error) *job {
 		case stepHalve:
 			return r.split(j)
 		}
-		first.err = err
+		for _, w := range j.part {
+			w.err, w.took = err, time.Since(j.since)
+		}
 	}
 	for _, w := range j.part {
 		w.decision = d
 	}
 	switch {
-	case r.tx != nil && d == settleAs(Accepted):
+	case r.commits(first):
 		return r.awaitCommit(j)
 	case !r.returns(d.outcome):
 		return r.conclude(j)
-	case first.returns > 0 && !first.paced:
-		return r.pause(j, r.pace(j))
+	}
+	j.part = j.part[:1] // the messages of a batch return one by one, each at its own pace
+	if first.returns > 0 && !first.paced {
+		return r.pause(j, r.pace(first))
 	}
 	return r.giveBack(j)
 }

@@ -10,27 +10,29 @@ import (
 
 // A work is a message from its arrival to its settlement.
 type work struct {
-	message   *amqp.Message // to settle
-	index     uint32        // among the messages of its link
-	view      View
-	key       GroupKey
-	sum       uint64 // its fingerprint, from before a handler could change it
-	size      int    // in bytes, if it is known
-	count     int    // of its deliveries by the broker
-	returns   int    // how often it came back from the broker in this run
-	arrived   time.Time
-	overtakes bool // it was found by reading past waiting messages
+	message    *amqp.Message // to settle
+	index      uint32        // among the messages of its link
+	view       View
+	key        GroupKey
+	sum        uint64 // its fingerprint, from before a handler could change it
+	size       int    // in bytes, if it is known
+	count      int    // of its deliveries by the broker
+	returns    int    // how often it came back from the broker in this run
+	wantedBack bool   // the last time, it had been handed back
+	arrived    time.Time
+	overtakes  bool // it was found by reading past waiting messages
 
 	ref    Ref
 	serial uint64 // its place in the queue
 
 	err      error // why the message is not handled, or not again
 	decision decision
-	tried    bool // a handler has seen it
-	retries  int  // so far; for a batch, its first message has the count
-	endsHalf bool // of a batch that was split
-	pauses   int  // for a retry; the lock guards it
-	paced    bool // it is decided, and was held back because it keeps returning
+	tried    bool          // a handler has seen it
+	took     time.Duration // its last attempt, once that has failed for good
+	retries  int           // so far; for a batch, its first message has the count
+	endsHalf bool          // of a batch that was split
+	pauses   int           // for a retry; the lock guards it
+	paced    bool          // it is decided, and was held back because it keeps returning
 
 	outputs     []output // to commit with its acceptance
 	uncommitted error    // why that failed, until the policy has seen it

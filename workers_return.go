@@ -19,20 +19,24 @@ const (
 	returnLimit = 3 * time.Second
 )
 
-// pace returns how long to hold the message of a job before it returns to the broker. If it is given
-// up, a step is at least as long as its last attempt, or a few such messages would keep a slow handler
+// pace returns how long to hold a message before it returns to the broker. If its group goes on without
+// it, a step is at least as long as its last attempt, or a few such messages would keep a slow handler
 // from all others.
-func (r *workRun) pace(j *job) time.Duration {
+func (r *workRun) pace(w *work) time.Duration {
 	step := paceStep
 	if r.givesUp {
-		step = max(step, time.Since(j.since))
+		step = max(step, w.took)
 	}
-	return step * min(time.Duration(j.part[0].returns), paceLimit/paceStep)
+	return step * min(time.Duration(w.returns), paceLimit/paceStep)
 }
+
+// isRepeat reports whether a message has come back although the run was done with it.
+func (w *work) isRepeat() bool { return w.returns > 0 && !w.wantedBack }
 
 // An absence is a message that was returned to the broker and has not come back yet.
 type absence struct {
 	returns int
+	wanted  bool // it was handed back
 	place   *job // keeps the message's place at the head of its group, or nil
 	timer   *time.Timer
 }
@@ -73,7 +77,7 @@ func (r *workRun) giveBack(j *job) *job {
 
 // expect notes that w is about to return to the broker. r.mu is held.
 func (r *workRun) expect(w *work, place *job) {
-	sum, a := w.sum, &absence{returns: w.returns + 1, place: place}
+	sum, a := w.sum, &absence{returns: w.returns + 1, wanted: w.decision == handBack(), place: place}
 	r.absent[sum] = append(r.absent[sum], a)
 	a.timer = r.after(returnLimit, func() {
 		// Without credit it cannot come back. Held bounds the memory for those that never will.
@@ -119,7 +123,7 @@ func (r *workRun) enqueue(w *work) {
 	if i := slices.IndexFunc(alike, func(a *absence) bool { return a.place == nil || a.place.works[0].key == w.key }); i >= 0 {
 		a := alike[i]
 		r.forget(w.sum, a)
-		w.returns = a.returns
+		w.returns, w.wantedBack = a.returns, a.wanted
 		if a.place != nil {
 			w.ref = a.place.works[0].ref
 			a.place.works[0] = w
