@@ -51,6 +51,16 @@ type ConsumeOptions struct {
 	// Attached is called after each attach, before its first message is handled.
 	Attached func()
 
+	// Settled is called once for each delivery that the Client settles, after its outcome is written to the
+	// socket or its transaction is committed. A written outcome can still be lost, and the message then
+	// comes again. err is nil if the message was handled, and otherwise says why it was given up, skipped
+	// or handed back. A browsed or pre-settled message is reported after its handler. A message that
+	// returns to the broker by a stop or a lost link is not, nor one whose commit has an unknown outcome.
+	//
+	// Calls may be concurrent, and a slow one slows the consumer. All have returned when Consume returns,
+	// unless Grace was overrun. A panic is logged.
+	Settled func(v View, err error)
+
 	// Link can add to the options of each attach: properties, filters, a source timeout. A change that
 	// would break a guarantee is an error. An offset in a stream of RabbitMQ replaces the one at which the
 	// Client would resume; see docs/brokers.md.

@@ -68,7 +68,7 @@ func (s *consumption) run(ctx context.Context, link workSource, h handler) (done
 	})
 	setup := workSetup{
 		Workers: s.workers, policy: s, link: link, transport: s.link, stream: s.stream, tally: s.monitor.workTally,
-		givesUp: true, marksTried: s.conn.mayRoute, batchWait: s.options.BatchWait, untilEmpty: s.options.UntilEmpty,
+		givesUp: true, marksTried: s.conn.mayRoute, batchWait: s.options.BatchWait, untilEmpty: s.options.UntilEmpty, listener: s.options.Settled,
 		handle: func(ctx context.Context, part []*work) (Outcome, error) { return Accepted, h.call(ctx, s.conn, part) },
 	}
 	if s.tx != nil {

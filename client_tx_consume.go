@@ -60,15 +60,18 @@ func (q *commitQueue) commitAll(r *workRun) {
 			r.finish(q.err)
 		}
 		var again []*job
+		var done []*work
 		for i, j := range jobs {
-			if err := cmp.Or(q.err, units[i].err); err == errCrowdedOut {
+			switch err := cmp.Or(q.err, units[i].err); {
+			case err == errCrowdedOut:
 				again = append(again, j)
-			} else {
-				r.committed(j, err)
+			case r.committed(j, err) && r.listener != nil:
+				done = append(done, units[i].input)
 			}
 		}
 		q.waiting = slices.Insert(q.waiting, 0, again...)
 		r.start()
+		r.reportUnlocked(done)
 	}
 	q.busy = false
 }

@@ -44,17 +44,18 @@ func (r *workRun) awaitCommit(j *job) *job {
 }
 
 // committed ends the wait for a commit. After an error the message fails as if in its handler, or is
-// released if the run ends. r.mu is held.
-func (r *workRun) committed(j *job, err error) {
+// released if the run ends. It reports whether the message is settled. r.mu is held.
+func (r *workRun) committed(j *job, err error) bool {
 	r.committing--
 	if err != nil {
 		w := j.part[0]
 		w.decision, w.outputs, w.uncommitted = tryAgain(), nil, err
 		r.queue.resume(j)
-		return
+		return false
 	}
 	r.settled(j.part, nil)
 	r.queue.remove(j, 1)
+	return true
 }
 
 // acceptInputs accepts messages in a transaction. After an error, that must not be committed.

@@ -54,7 +54,7 @@ func (r *workRun) work(j *job) {
 func (r *workRun) nextPart(works []*work) []*work {
 	for i, w := range works {
 		if w.err == nil && !w.decision.final() && r.skips(w.view) {
-			w.decision = skipAs(r.Consumer.Peer.expiredOutcome())
+			w.decision, w.err = skipAs(r.Consumer.Peer.expiredOutcome()), errExpired
 		}
 		switch {
 		case w.err != nil || w.decision.final():
@@ -85,8 +85,9 @@ func (r *workRun) call(part []*work) (_ decision, err error) {
 // handled carries out the decision for j.part. It returns the next job for the goroutine, or nil if
 // there is none, and so do the functions that it ends with.
 func (r *workRun) handled(j *job, d decision, err error) *job {
-	if r.working.Err() != nil {
-		return nil // the link is lost, or the run has returned
+	if r.working.Err() != nil { // the link is lost, or the run has returned
+		r.reportAfterLoss(j.part, err)
+		return nil
 	}
 	first := j.part[0]
 	if err != nil {
@@ -194,6 +195,7 @@ func (r *workRun) conclude(j *job) *job {
 	defer r.unlock()
 	r.measure(j.part, r.vacate(j))
 	r.settled(j.part, err)
+	r.reportAsHandler(j.part)
 	r.queue.remove(j, len(j.part))
 	return r.proceed()
 }

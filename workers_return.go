@@ -69,6 +69,7 @@ func (r *workRun) giveBack(j *job) *job {
 	defer r.unlock()
 	r.vacate(j)
 	r.settled(returning, err)
+	r.reportAsHandler(returning)
 	if place == nil {
 		r.queue.remove(j, 1)
 	}

@@ -52,6 +52,7 @@ type workSetup struct {
 	marksTried bool            // a tried message returns as modified, since a router tells the sender that a released one was not delivered
 	batchWait  time.Duration
 	untilEmpty bool
+	listener   func(View, error) // ConsumeOptions.Settled, or nil
 }
 
 // A workRun handles the messages of one link, for [Workers.Run] or one attach of [Client.Consume].
@@ -61,7 +62,7 @@ type workSetup struct {
 // take puts a received message in the queue, which hands it out in a job when its group and a handler
 // are free. A job is one message or a batch. After the handler comes a decision (workers_handle.go):
 // the job pauses with its groups and is tried again, or goes on in halves, or its messages are settled.
-// From take until then, a message is held.
+// From take until then, a message is held. Last, a Client reports it to the user (workers_report.go).
 //
 // # The run
 //
@@ -114,6 +115,9 @@ func newWorkRun(s workSetup, size *window.Window, batch int) *workRun {
 	r := &workRun{
 		workSetup: s, workFlow: workFlow{window: size}, queue: newWorkQueue(s.Handlers, batch), sorting: size.Shuffled(),
 		ended: make(chan struct{}), running: map[*job]struct{}{}, paused: map[*job]*time.Timer{}, absent: map[uint64][]*absence{},
+	}
+	if s.listener != nil {
+		s.transport.FollowOutcomes()
 	}
 	if s.untilEmpty {
 		r.empty = &emptyWatch{held: map[*work]identity{}}

@@ -87,7 +87,7 @@ func (r *workRun) releaseRest(ctx context.Context) error {
 	}
 	ctx, cancel := r.withGrace(ctx)
 	defer cancel()
-	if err := r.settle(ctx, rest); err != nil {
+	if err := errors.Join(r.settle(ctx, rest), r.reportRest(ctx, rest)); err != nil {
 		return errors.Join(end, err)
 	}
 	return end

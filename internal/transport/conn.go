@@ -43,6 +43,10 @@ type Conn struct {
 	mu       sync.Mutex    // guards the fields below
 	filled   sync.Cond     // the flusher has work
 	drained  sync.Cond     // out has room
+	wrote    sync.Cond     // written or stopped has changed
+	gathered uint64        // bytes that the flusher has taken from out
+	written  uint64        // those of them that the socket has taken
+	stopped  bool          // the flusher has ended
 	partial  []byte        // the start of a frame whose rest go-amqp has yet to write
 	out      []byte        // frames that wait for the flusher
 	timeout  time.Duration // of each write, or 0
@@ -72,7 +76,7 @@ func Wrap(conn net.Conn, maxFrame, maxMessage int) *Conn {
 	c.in.links, c.in.sessions = map[linkKey]*Link{}, map[uint16]*session{}
 	c.parcels = map[uint64]parcel{}
 	c.markOver = sync.OnceFunc(func() { close(c.over) })
-	c.filled.L, c.drained.L = &c.mu, &c.mu
+	c.filled.L, c.drained.L, c.wrote.L = &c.mu, &c.mu, &c.mu
 	go c.flush()
 	return c
 }

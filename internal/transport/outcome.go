@@ -17,6 +17,7 @@ var errOutcomeLost = errors.New("the link ended before an outcome was sent")
 type ledger struct {
 	ids     map[uint32]uint32 // delivery-ids by index
 	indexes map[uint32]uint32 // the reverse
+	ends    map[uint32]uint64 // where each outcome that has gone out ends, by index; nil without FollowOutcomes
 }
 
 func (g *ledger) add(index, id uint32) {
@@ -31,12 +32,15 @@ func (g *ledger) has(index uint32) bool {
 	return ok
 }
 
-// remove removes a range of delivery-ids, which may wrap.
-func (g *ledger) remove(first, last uint32) {
+// remove removes a range of delivery-ids, which may wrap. Their outcome ends at a byte of the connection.
+func (g *ledger) remove(first, last uint32, end uint64) {
 	for id := first; id != last+1; id++ {
 		if index, ok := g.indexes[id]; ok {
 			delete(g.ids, index)
 			delete(g.indexes, id)
+			if g.ends != nil {
+				g.ends[index] = end
+			}
 		}
 	}
 }
@@ -75,7 +79,7 @@ func (l *Link) arrived(settled, aborted bool) {
 	}
 }
 
-// noteOutcome notes a disposition that goes out. c.mu is held.
+// noteOutcome notes a disposition that is the next frame to go out. c.mu is held.
 func (c *Conn) noteOutcome(f *frame) {
 	s := c.sessions[f.channel]
 	if f.findFields(); s == nil || !f.flag(dispositionRole) {
@@ -83,7 +87,11 @@ func (c *Conn) noteOutcome(f *frame) {
 	}
 	first := f.number(dispositionFirst, 0)
 	for _, l := range s.links {
-		l.unsettled.remove(first, f.number(dispositionLast, first))
+		var end uint64
+		if l.unsettled.ends != nil {
+			end = c.gathered + uint64(len(c.out)+len(f.appendHead(nil, nil)))
+		}
+		l.unsettled.remove(first, f.number(dispositionLast, first), end)
 		l.wake()
 	}
 }
@@ -99,6 +107,28 @@ func (l *Link) AwaitOutcome(ctx context.Context, index uint32) error {
 		return errOutcomeLost
 	}
 	return err
+}
+
+// FollowOutcomes makes the link remember each outcome for [Link.AwaitWritten].
+func (l *Link) FollowOutcomes() {
+	l.conn.mu.Lock()
+	defer l.conn.mu.Unlock()
+	l.unsettled.ends = map[uint32]uint64{}
+}
+
+// AwaitWritten reports whether the outcome of a message has reached the socket, and then forgets it. It is
+// for after [Link.AwaitOutcome], and waits only for the socket. A message that needs no outcome counts as
+// written.
+func (l *Link) AwaitWritten(index uint32) bool {
+	c, g := l.conn, &l.unsettled
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	end := g.ends[index]
+	delete(g.ends, index)
+	for c.written < end && !c.stopped {
+		c.wrote.Wait()
+	}
+	return c.written >= end && !g.has(index)
 }
 
 // Accept accepts n messages in a row with one frame, where go-amqp needs a frame and several goroutines

@@ -75,6 +75,7 @@ func (c *Conn) flush() {
 		runtime.Gosched() // let goroutines that are ready add their frames
 		c.mu.Lock()
 		batch, c.out = c.out, batch[:0]
+		c.gathered += uint64(len(batch))
 		timeout := c.timeout
 		c.mu.Unlock()
 		c.drained.Broadcast()
@@ -82,6 +83,10 @@ func (c *Conn) flush() {
 			_ = c.fail(err)
 		}
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.stopped = true
+	c.wrote.Broadcast()
 }
 
 // writeBatch writes to the socket. Each piece has the whole timeout, so a slow network is no error.
@@ -92,7 +97,11 @@ func (c *Conn) writeBatch(batch []byte, timeout time.Duration) error {
 			deadline = time.Now().Add(timeout)
 		}
 		_ = c.Conn.SetWriteDeadline(deadline) // a tunnel may have no deadlines
-		if _, err := c.Conn.Write(piece); err != nil {
+		n, err := c.Conn.Write(piece)
+		c.mu.Lock()
+		c.written += uint64(n)
+		c.mu.Unlock()
+		if c.wrote.Broadcast(); err != nil {
 			return err
 		}
 	}

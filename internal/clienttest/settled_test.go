@@ -1,0 +1,286 @@
+package clienttest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/stretchr/testify/require"
+)
+
+// reports collects the calls of ConsumeOptions.Settled, each as the text of its message and its error.
+type reports struct {
+	mu    sync.Mutex
+	lines []string
+}
+
+func (r *reports) settled(v amqpjms.View, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.lines = append(r.lines, fmt.Sprint(textIn(v), ": ", err))
+}
+
+func (r *reports) all() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.lines)
+}
+
+// asTextSays fails as the text of a message says. "back" is handed back at its first delivery.
+func asTextSays(_ context.Context, v amqpjms.View) error {
+	switch text := textIn(v); {
+	case text == "bad":
+		return amqpjms.Permanent(errors.New("is bad"))
+	case text == "failing":
+		return errors.New("has failed")
+	case text == "back" && v.DeliveryCount() == 1:
+		return amqpjms.ErrRedeliver
+	}
+	return nil
+}
+
+// A consumeCall runs one kind of Consume on "q", with a handler for single messages.
+type consumeCall func(context.Context, *rig, *amqpjms.ConsumeOptions, func(context.Context, amqpjms.View) error) error
+
+func kindsOfConsume() map[string]consumeCall {
+	return map[string]consumeCall{
+		"Consume": func(ctx context.Context, g *rig, o *amqpjms.ConsumeOptions, handle func(context.Context, amqpjms.View) error) error {
+			return g.Consume(ctx, fromQueue("q"), o, handle)
+		},
+		"ConsumeBatches": func(ctx context.Context, g *rig, o *amqpjms.ConsumeOptions, handle func(context.Context, amqpjms.View) error) error {
+			o.Batch = 1
+			return g.ConsumeBatches(ctx, fromQueue("q"), o, func(ctx context.Context, batch []amqpjms.View) error { return handle(ctx, batch[0]) })
+		},
+		"ConsumeTx": func(ctx context.Context, g *rig, o *amqpjms.ConsumeOptions, handle func(context.Context, amqpjms.View) error) error {
+			return g.ConsumeTx(ctx, fromQueue("q"), o, func(ctx context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+				return errors.Join(relay(ctx, tx, v), handle(ctx, v))
+			})
+		},
+	}
+}
+
+func TestSettledSaysWhatBecameOfEachDelivery(t *testing.T) {
+	for name, dead := range map[string]amqpjms.Destination{"rejected": {}, "dead letters": amqpjms.Queue.Named("dead")} {
+		t.Run(name, func(t *testing.T) {
+			withTxRigs(t, kindsOfConsume(), func(t *testing.T, g *rig, consume consumeCall) {
+				g.broker.Redeliver = counted
+				g.dial()
+				g.publish("q", "good", "bad", "failing", "back")
+				var r reports
+				o := &amqpjms.ConsumeOptions{Handlers: 2, Attempts: 3, DeadLetter: dead, UntilEmpty: true, Settled: r.settled}
+				require.NoError(t, consume(g.within(time.Hour), g, o, asTextSays))
+				require.ElementsMatch(t, []string{
+					"good: <nil>", "bad: is bad", "failing: has failed", "back: amqpjms: handed back to the broker", "back: <nil>",
+				}, r.all())
+			})
+		})
+	}
+}
+
+func TestSettledSaysWhyAMessageIsSkipped(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		past := time.Now().Add(-time.Hour)
+		g.broker.Publish("q", must((&amqp.Message{Value: "old", Properties: &amqp.MessageProperties{AbsoluteExpiryTime: &past}}).MarshalBinary()))
+		var r reports
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{SkipExpired: true, Settled: r.settled}, nil)
+		require.Equal(t, []string{"old: amqpjms: the message has expired (ConsumeOptions.SkipExpired)"}, r.all())
+		require.Empty(t, g.calls())
+	})
+}
+
+func TestSettledReportsEachMessageOfASplitBatchOnce(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		var want []string
+		for i := range 100 {
+			text, err := strconv.Itoa(i), "<nil>"
+			if i == 37 {
+				text, err = "bad", "is bad"
+			}
+			g.publish("q", text)
+			want = append(want, text+": "+err)
+		}
+		var r reports
+		require.NoError(t, g.ConsumeBatches(g.within(time.Hour), fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 100, Settled: r.settled},
+			func(ctx context.Context, batch []amqpjms.View) (err error) {
+				for _, v := range batch {
+					err = cmp.Or(err, asTextSays(ctx, v))
+				}
+				return err
+			}))
+		require.Equal(t, want, r.all())
+	})
+}
+
+// A heldConn takes no write from the time that held is set until resumed is closed.
+type heldConn struct {
+	net.Conn
+	held    *atomic.Bool
+	resumed chan struct{}
+}
+
+func (c heldConn) Write(b []byte) (int, error) {
+	if c.held.Load() {
+		<-c.resumed
+	}
+	return c.Conn.Write(b)
+}
+
+func TestSettledWaitsForTheSocket(t *testing.T) {
+	for name, cut := range map[string]bool{"the stall ends": false, "the connection is lost": true} {
+		t.Run(name, func(t *testing.T) {
+			withTxRigs(t, kindsOfConsume(), func(t *testing.T, g *rig, consume consumeCall) {
+				g.broker.Redeliver = counted
+				held, resumed := new(atomic.Bool), make(chan struct{})
+				g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
+					return heldConn{g.broker.Dial(), held, resumed}, nil
+				}
+				g.dial()
+				g.publish("q", "1")
+				var counts journal
+				o := &amqpjms.ConsumeOptions{Settled: func(v amqpjms.View, err error) { fmt.Fprint(&counts, v.DeliveryCount(), " ", err) }}
+				inBackground(func() error {
+					return consume(t.Context(), g, o, func(context.Context, amqpjms.View) error {
+						held.Store(true)
+						return nil
+					})
+				})
+				time.Sleep(3 * time.Second)
+				require.Empty(t, counts.String())
+				want := "1 <nil>"
+				if cut {
+					g.broker.Cut()
+					want = "2 <nil>"
+				}
+				close(resumed)
+				time.Sleep(time.Minute)
+				require.Equal(t, want, counts.String())
+			})
+		})
+	}
+}
+
+func TestSettledIsNotCalledForMessagesThatReturnByAStop(t *testing.T) {
+	withTxRigs(t, kindsOfConsume(), func(t *testing.T, g *rig, consume consumeCall) {
+		g.dial()
+		g.publish("q", "failing", "good", "waiting")
+		var r reports
+		ctx, cancel := context.WithCancel(t.Context())
+		o := &amqpjms.ConsumeOptions{Held: 10, Settled: func(v amqpjms.View, err error) {
+			time.Sleep(time.Second) // Consume must wait for this
+			r.settled(v, err)
+		}}
+		require.NoError(t, consume(ctx, g, o, func(ctx context.Context, v amqpjms.View) error {
+			if textIn(v) == "good" {
+				cancel()
+			}
+			return asTextSays(ctx, v)
+		}))
+		require.Equal(t, []string{"good: <nil>"}, r.all())
+		require.Equal(t, []string{"failing", "waiting"}, g.queued("q"))
+	})
+}
+
+func TestSettledReportsAMessageThatIsPacedAtAStop(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", "1")
+		var r reports
+		calls := 0
+		require.NoError(t, g.Consume(g.within(time.Minute), fromQueue("q"), &amqpjms.ConsumeOptions{Settled: r.settled}, func(context.Context, amqpjms.View) error {
+			calls++
+			return amqpjms.ErrRedeliver
+		}))
+		require.Len(t, r.all(), calls)
+	})
+}
+
+func TestSettledIsNotCalledForACommitInDoubt(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		g.broker.Commit = func([][]byte) []byte { return amqptest.NoAnswer() }
+		g.dial()
+		g.publish("q", "1")
+		var r reports
+		g.consumeTx(amqpjms.ConsumeOptions{Settled: r.settled}, relay)
+		g.broker.Cut()
+		time.Sleep(time.Minute)
+		require.Equal(t, []string{"1"}, g.queued("out"))
+		require.Empty(t, r.all())
+	})
+}
+
+func TestSettledReportsMessagesWithoutAnOutcomeAfterTheirHandler(t *testing.T) {
+	q := amqpjms.Queue.Named("q")
+	withRigs(t, map[string]amqpjms.Consumer{
+		"browser":     {Destination: q, Browse: true},
+		"pre-settled": {Destination: q, PreSettled: true},
+	}, func(t *testing.T, g *rig, from amqpjms.Consumer) {
+		g.dial()
+		g.publish("q", "good", "bad", "outlives its link")
+		var r reports
+		g.consume(from, &amqpjms.ConsumeOptions{Settled: r.settled}, func(ctx context.Context, v amqpjms.View) error {
+			if strings.HasPrefix(textIn(v), "outlives") {
+				<-ctx.Done()
+			}
+			return asTextSays(ctx, v)
+		})
+		require.Equal(t, []string{"good: <nil>", "bad: is bad"}, r.all())
+		g.crash()
+		require.Equal(t, []string{"good: <nil>", "bad: is bad", "outlives its link: <nil>"}, r.all())
+	})
+}
+
+func TestSettledMayFailOrUseTheClient(t *testing.T) {
+	withTxRigs(t, kindsOfConsume(), func(t *testing.T, g *rig, consume consumeCall) {
+		g.dial()
+		g.publish("q", "panic", "exit", "send")
+		o := &amqpjms.ConsumeOptions{Limit: 3, Settled: func(v amqpjms.View, _ error) {
+			switch textIn(v) {
+			case "panic":
+				panic("no metrics")
+			case "exit":
+				runtime.Goexit()
+			}
+			_ = g.sendText("counts", fmt.Sprint(g.Status().Consumers[0].Handled))
+		}}
+		require.NoError(t, consume(g.within(time.Hour), g, o, asTextSays))
+		require.Equal(t, []string{"3"}, g.queued("counts"))
+		require.Contains(t, g.logs.String(), "no metrics")
+	})
+}
+
+func TestASlowSettledSlowsTheConsumer(t *testing.T) {
+	withTxRigs(t, kindsOfConsume(), func(t *testing.T, g *rig, consume consumeCall) {
+		g.dial()
+		g.publish("q", slices.Repeat([]string{"good"}, 100)...)
+		var calls atomic.Int64
+		release := make(chan struct{})
+		o := &amqpjms.ConsumeOptions{Handlers: 2, Held: 10, Limit: 100, Settled: func(amqpjms.View, error) {
+			calls.Add(1)
+			<-release
+		}}
+		done := inBackground(func() error { return consume(g.within(time.Hour), g, o, asTextSays) })
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		require.LessOrEqual(t, calls.Load(), int64(2))
+		require.GreaterOrEqual(t, len(g.queued("q")), 80)
+		close(release)
+		require.NoError(t, <-done)
+		require.EqualValues(t, 100, calls.Load())
+	})
+}

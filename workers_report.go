@@ -1,0 +1,86 @@
+package amqpjms
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+)
+
+// errExpired says why a message is skipped.
+const errExpired = reason("the message has expired (ConsumeOptions.SkipExpired)")
+
+// report tells the listener what has become of messages that the run has tried to settle. It leaves out
+// those that were only released, and those whose outcome does not reach the socket. r.mu is not held.
+func (r *workRun) report(works []*work) {
+	for _, w := range works {
+		written := r.transport.AwaitWritten(w.index)
+		isMessage := !errors.Is(w.err, errAborted)
+		if isMessage && w.decision.final() && (written || r.commits(w) || r.Consumer.Browse) {
+			r.tell(w, w.err)
+		}
+	}
+}
+
+// tell calls the listener, in a goroutine of its own so that the run survives runtime.Goexit.
+func (r *workRun) tell(w *work, why error) {
+	var err error
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		defer recoverTo(&err)
+		r.listener(w.view, why)
+	})
+	if wg.Wait(); err != nil {
+		r.log(w).Error("amqpjms: ConsumeOptions.Settled has failed", "error", err)
+	}
+}
+
+// reportUnlocked is report for a caller that holds r.mu, which it releases meanwhile.
+func (r *workRun) reportUnlocked(works []*work) {
+	if r.listener != nil {
+		r.unlock()
+		defer r.mu.Lock()
+		r.report(works)
+	}
+}
+
+// reportAsHandler is reportUnlocked for the handler that has just become free. It keeps that busy, so that
+// a slow listener slows the run.
+func (r *workRun) reportAsHandler(works []*work) {
+	r.queue.free--
+	r.reportUnlocked(works)
+	r.queue.free++
+}
+
+// reportAfterLoss reports the result of a handler that has outlived its link, if the messages need no
+// outcome. r.mu is not held.
+func (r *workRun) reportAfterLoss(part []*work, err error) {
+	if r.listener == nil || !r.Consumer.Browse && !r.policy.preSettled() {
+		return
+	}
+	for _, w := range part {
+		if w.tried {
+			r.tell(w, cmp.Or(w.err, err))
+		}
+	}
+}
+
+// reportRest reports the messages that were settled as the run ended, unless ctx ends first.
+func (r *workRun) reportRest(ctx context.Context, rest []*work) error {
+	if r.listener == nil || !slices.ContainsFunc(rest, func(w *work) bool { return w.decision.final() }) {
+		return nil
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		r.report(rest)
+	}()
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return ErrGraceOverrun.mark(fmt.Errorf("amqpjms: workers: ConsumeOptions.Settled is not done after the grace of %v", r.Grace))
+	}
+}
