@@ -13,12 +13,11 @@
 #              that what they stored still loads
 # lint         runs staticcheck and govulncheck, which needs the Go vulnerability database
 #
-# bench-peers       is like bench, with Qpid JMS, proton-j, Broker-J, Artemis and ActiveMQ Classic
-# bench-peers-once  runs each JVM benchmark once, without measuring
-# bench-client      compares the Client with plain go-amqp and Qpid JMS, on Artemis
-# bench-window      compares the Client's rate with that of the last release
-# For bench-client, ROWS='1 MiB' selects rows by a regular expression, ROUNDS=3 sets the number of
-# rounds, and SCALE=0.1 shortens each measurement and warm-up.
+# bench-peers   compares the mapping with go-amqp, Qpid JMS, proton-j and three brokers; some 10 minutes
+# bench-client  compares the Client with plain go-amqp and Qpid JMS, on Artemis; some 5 minutes
+#               Both print the tables of docs/performance.md. ROWS='1 MiB' selects rows, ROUNDS=3 sets
+#               the number of rounds, and SCALE=0.1 shortens each measurement and warm-up
+# bench-window  compares the Client's rate with that of the last release
 #
 # interop           runs live tests with ActiveMQ Classic, Broker-J, Artemis, RabbitMQ 4.2 and a JMS application
 # interop-rabbitmq  runs them with RabbitMQ 4.0 and 4.3
@@ -40,7 +39,7 @@ SEEDS  ?= 20000
 # -race needs a supported platform, cgo and a C compiler.
 race = $(shell $(GO) list -race unsafe >/dev/null 2>&1 && set -- $$($(GO) env CC) && command -v "$$1" >/dev/null && echo -race)
 
-.PHONY: demo test race test-long simulate staticcheck compatible format vet build unit fuzz lint bench bench-peers bench-peers-once bench-client bench-window jvm broker ask interop-java interop interop-rabbitmq interop-clusters interop-ledger interop-workers
+.PHONY: demo test race test-long simulate staticcheck compatible format vet build unit fuzz lint bench bench-peers bench-client bench-window jvm broker ask interop-java interop interop-rabbitmq interop-clusters interop-ledger interop-workers
 
 demo:
 	@$(GO) run ./internal/cmd/jmswire demo
@@ -101,19 +100,8 @@ benchtable = $(GO) run ./internal/cmd/benchtable -counts $(COUNTS)
 bench:
 	@$(benchmarks) | $(benchtable)
 
-# The test writes the inputs for both sides.
-inputs = inputs=$$(mktemp) && trap 'rm -f "$$inputs"' EXIT && \
-	BENCH_INPUTS="$$inputs" $(GO) test -count=1 -run '^TestPeerInputs$$' -vet off ./internal/bench
-peers  = java -cp 'internal/bench/java/target/classes:internal/bench/java/target/lib/*' bench.Main \
-	"$$inputs" testdata/broker-j-groups
-
-bench-peers: override BENCH = .
 bench-peers: jvm
-	@$(inputs) && { { $(benchmarks); $(peers) $(COUNTS); } || echo FAIL; } | \
-		$(benchtable) -peers qpid-jms,proton-j,broker-j,artemis,activemq
-
-bench-peers-once: jvm
-	@$(inputs) && $(peers) once
+	@$(GO) run ./internal/bench/peers
 
 bench-client:
 	@$(GO) test -tags interop -run '^$$' -bench '^BenchmarkClient(Tx)?$$' -benchtime 1x ./internal/interop

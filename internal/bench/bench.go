@@ -9,15 +9,16 @@
 package bench
 
 import (
+	"path"
 	"testing"
 
 	"github.com/Azure/go-amqp"
 	"github.com/stretchr/testify/require"
 )
 
-// Measure runs a benchmark of op for lib.
+// Measure runs a benchmark of op for lib. An empty op stands for b itself.
 func Measure(b *testing.B, op, lib string, loop func(b *testing.B)) {
-	b.Run(op+"/lib="+lib, func(b *testing.B) {
+	b.Run(path.Join(op, "lib="+lib), func(b *testing.B) {
 		b.ReportAllocs()
 		loop(b)
 	})

@@ -45,21 +45,21 @@ func (c *mapCycle) run(n int) {
 
 // besideMapCycle measures turns of n operations, and map cycles. turn returns the time that the n
 // operations took.
-func besideMapCycle(b *testing.B, op string, n int, turn func(b *testing.B) time.Duration) {
+func besideMapCycle(b *testing.B, n int, turn func(b *testing.B) time.Duration) {
 	turn(b)
-	measureTurns(b, op, "amqpjms", n, turn)
-	mapCycles(b, op)
+	measureTurns(b, "amqpjms", n, turn)
+	mapCycles(b)
 }
 
-func mapCycles(b *testing.B, op string) {
+func mapCycles(b *testing.B) {
 	const n = 10_000
 	c := theMapCycle()
-	measureTurns(b, op, "map-cycle", n, func(*testing.B) time.Duration { return timed(func() { c.run(n) }) })
+	measureTurns(b, "map-cycle", n, func(*testing.B) time.Duration { return timed(func() { c.run(n) }) })
 }
 
 // measureTurns reports time and allocations per operation.
-func measureTurns(b *testing.B, op, lib string, n int, turn func(b *testing.B) time.Duration) {
-	Measure(b, op, lib, func(b *testing.B) {
+func measureTurns(b *testing.B, lib string, n int, turn func(b *testing.B) time.Duration) {
+	Measure(b, "", lib, func(b *testing.B) {
 		var took time.Duration
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
@@ -106,7 +106,7 @@ func groupNames(n int) []amqpjms.GroupKey {
 func BenchmarkGroups(b *testing.B) {
 	for _, bench := range []struct {
 		op  string
-		run func(b *testing.B, op string, queue newQueue)
+		run func(b *testing.B, queue newQueue)
 	}{
 		{"next, behind n blocked messages", benchmarkBehindBlocked},
 		{"first next, behind n blocked messages", benchmarkFirstBehindBlocked},
@@ -121,21 +121,29 @@ func BenchmarkGroups(b *testing.B) {
 		{"close, for each message, 100,000 groups", benchmarkClose(100_000)},
 	} {
 		for _, s := range strategies {
-			bench.run(b, bench.op+"/"+s.name, s.make)
+			// The setups are slow, and this way only the selected ones run.
+			b.Run(bench.op+"/"+s.name, func(b *testing.B) { bench.run(b, s.make) })
 		}
 	}
 	benchmarkSlowestAdd(b)
-	benchmarkKey(b)
+	b.Run("Key of a known group", benchmarkKey)
+}
+
+// eachSize runs a benchmark for each n from a thousand to a million.
+func eachSize(b *testing.B, run func(b *testing.B, n int)) {
+	for _, n := range []int{1e3, 1e4, 1e5, 1e6} {
+		b.Run(fmt.Sprint("n=", n), func(b *testing.B) { run(b, n) })
+	}
 }
 
 // A consumer takes messages behind n others whose owner takes none.
-func benchmarkBehindBlocked(b *testing.B, op string, queue newQueue) {
+func benchmarkBehindBlocked(b *testing.B, queue newQueue) {
 	const turn = 1000
-	for _, blocked := range []int{1e3, 1e4, 1e5, 1e6} {
+	eachSize(b, func(b *testing.B, blocked int) {
 		g, mine := blockedQueue(queue, blocked, 100)
 		c := g.Open(nil)
 		var refs [turn]amqpjms.Ref
-		besideMapCycle(b, fmt.Sprintf("%s/n=%d", op, blocked), turn, func(b *testing.B) time.Duration {
+		besideMapCycle(b, turn, func(b *testing.B) time.Duration {
 			for i := range turn {
 				g.Add(uint64(i), mine[i%len(mine)])
 			}
@@ -151,19 +159,19 @@ func benchmarkBehindBlocked(b *testing.B, op string, queue newQueue) {
 			}
 			return took
 		})
-	}
+	})
 }
 
 // Like benchmarkBehindBlocked, but each message is its consumer's first.
-func benchmarkFirstBehindBlocked(b *testing.B, op string, queue newQueue) {
+func benchmarkFirstBehindBlocked(b *testing.B, queue newQueue) {
 	const turn = 1000
-	for _, blocked := range []int{1e3, 1e4, 1e5, 1e6} {
+	eachSize(b, func(b *testing.B, blocked int) {
 		g, mine := blockedQueue(queue, blocked, turn)
 		for i, k := range mine {
 			g.Add(uint64(i), k)
 		}
 		var consumers [turn]*amqpjms.GroupConsumer[uint64]
-		besideMapCycle(b, fmt.Sprintf("%s/n=%d", op, blocked), turn, func(b *testing.B) time.Duration {
+		besideMapCycle(b, turn, func(b *testing.B) time.Duration {
 			for i := range consumers {
 				consumers[i] = g.Open(nil)
 			}
@@ -179,7 +187,7 @@ func benchmarkFirstBehindBlocked(b *testing.B, op string, queue newQueue) {
 			}
 			return took
 		})
-	}
+	})
 }
 
 // blockedQueue returns a queue of messages in 100 groups that another consumer owns, and the keys
@@ -202,7 +210,7 @@ func blockedQueue(queue newQueue, blocked, n int) (*amqpjms.Groups[uint64], []am
 // A consumer whose selector rejects the first messages of 100,000 groups repeatedly takes the one
 // that it accepts. In between, another consumer takes and releases a message that the first
 // rejects.
-func benchmarkPastRefused(b *testing.B, op string, queue newQueue) {
+func benchmarkPastRefused(b *testing.B, queue newQueue) {
 	const groups, turn = 100_000, 1000
 	g := queue(amqpjms.GroupOptions[uint64]{})
 	c, other := g.Open(func(m uint64) bool { return m == 1 }), g.Open(nil)
@@ -211,7 +219,7 @@ func benchmarkPastRefused(b *testing.B, op string, queue newQueue) {
 	}
 	mine := groupNames(groups + 1)[groups]
 	c.Next()
-	besideMapCycle(b, op, turn, func(b *testing.B) (took time.Duration) {
+	besideMapCycle(b, turn, func(b *testing.B) (took time.Duration) {
 		for range turn {
 			g.Add(1, mine)
 			if _, r, ok := other.Next(); ok {
@@ -228,13 +236,13 @@ func benchmarkPastRefused(b *testing.B, op string, queue newQueue) {
 }
 
 // A new consumer, whose selector rejects the first messages of 100,000 groups, calls Next.
-func benchmarkFirstRefusal(b *testing.B, op string, queue newQueue) {
+func benchmarkFirstRefusal(b *testing.B, queue newQueue) {
 	const groups = 100_000
 	g := queue(amqpjms.GroupOptions[uint64]{})
 	for _, k := range groupNames(groups) {
 		g.Add(0, k)
 	}
-	besideMapCycle(b, op, groups, func(b *testing.B) time.Duration {
+	besideMapCycle(b, groups, func(b *testing.B) time.Duration {
 		asked := 0
 		c := g.Open(func(uint64) bool { asked++; return false })
 		took := timed(func() { c.Next() })
@@ -248,16 +256,16 @@ func benchmarkFirstRefusal(b *testing.B, op string, queue newQueue) {
 
 // Eight consumers take messages from a queue with 10,000 groups and 100,000 messages. Each key has
 // a fresh string, as if just read from a message.
-func benchmarkInTurn(b *testing.B, op string, queue newQueue) {
-	benchmarkThrough(b, op, queue, func(sent, groups int) int { return sent % groups })
+func benchmarkInTurn(b *testing.B, queue newQueue) {
+	benchmarkThrough(b, queue, func(sent, groups int) int { return sent % groups })
 }
 
-func benchmarkAtRandom(b *testing.B, op string, queue newQueue) {
+func benchmarkAtRandom(b *testing.B, queue newQueue) {
 	rnd := rand.New(rand.NewPCG(1, 2))
-	benchmarkThrough(b, op, queue, func(_, groups int) int { return rnd.IntN(groups) })
+	benchmarkThrough(b, queue, func(_, groups int) int { return rnd.IntN(groups) })
 }
 
-func benchmarkThrough(b *testing.B, op string, queue newQueue, group func(sent, groups int) int) {
+func benchmarkThrough(b *testing.B, queue newQueue, group func(sent, groups int) int) {
 	const groups, messages, turn = 10_000, 100_000, 2000
 	g := queue(amqpjms.GroupOptions[uint64]{})
 	names := make([]string, groups)
@@ -300,24 +308,20 @@ func benchmarkThrough(b *testing.B, op string, queue newQueue, group func(sent, 
 	for range 100 {
 		through(b)
 	}
-	besideMapCycle(b, op, turn, through)
+	besideMapCycle(b, turn, through)
 }
 
 // The number of groups grows, with one message each.
-func benchmarkByGroups(b *testing.B, op string, queue newQueue) {
-	for _, n := range []int{1e3, 1e4, 1e5, 1e6} {
-		benchmarkWaiting(b, op, queue, n, n)
-	}
+func benchmarkByGroups(b *testing.B, queue newQueue) {
+	eachSize(b, func(b *testing.B, n int) { benchmarkWaiting(b, queue, n, n) })
 }
 
 // The number of messages grows, in 1000 groups.
-func benchmarkByMessages(b *testing.B, op string, queue newQueue) {
-	for _, n := range []int{1e3, 1e4, 1e5, 1e6} {
-		benchmarkWaiting(b, op, queue, n, 1000)
-	}
+func benchmarkByMessages(b *testing.B, queue newQueue) {
+	eachSize(b, func(b *testing.B, n int) { benchmarkWaiting(b, queue, n, 1000) })
 }
 
-func benchmarkWaiting(b *testing.B, op string, queue newQueue, n, groups int) {
+func benchmarkWaiting(b *testing.B, queue newQueue, n, groups int) {
 	const turn = 10_000
 	g := queue(amqpjms.GroupOptions[uint64]{})
 	keys := groupNames(groups)
@@ -326,7 +330,7 @@ func benchmarkWaiting(b *testing.B, op string, queue newQueue, n, groups int) {
 		g.Add(uint64(i), keys[i%groups])
 	}
 	sent := 0
-	besideMapCycle(b, fmt.Sprintf("%s/n=%d", op, n), turn, func(b *testing.B) time.Duration {
+	besideMapCycle(b, turn, func(b *testing.B) time.Duration {
 		return timed(func() {
 			for range turn {
 				g.Add(0, keys[sent%groups])
@@ -340,15 +344,15 @@ func benchmarkWaiting(b *testing.B, op string, queue newQueue, n, groups int) {
 }
 
 // A consumer that holds 100,000 messages closes.
-func benchmarkClose(groups int) func(*testing.B, string, newQueue) {
-	return func(b *testing.B, op string, queue newQueue) {
+func benchmarkClose(groups int) func(*testing.B, newQueue) {
+	return func(b *testing.B, queue newQueue) {
 		const messages = 100_000
 		g := queue(amqpjms.GroupOptions[uint64]{})
 		keys := groupNames(groups)
 		for i := range messages {
 			g.Add(uint64(i), keys[i%groups])
 		}
-		besideMapCycle(b, op, messages, func(b *testing.B) time.Duration {
+		besideMapCycle(b, messages, func(b *testing.B) time.Duration {
 			c := g.Open(nil)
 			for range messages {
 				c.Next()
@@ -371,9 +375,9 @@ func benchmarkSlowestAdd(b *testing.B) {
 		name   string
 		groups int
 	}{{"1 group", 1}, {"10,000 groups", 10_000}, {"1,000,000 groups", messages}} {
-		keys := groupNames(row.groups)
 		op := "the slowest of 1,000,000 adds/" + row.name
 		b.Run(op+"/lib=amqpjms", func(b *testing.B) {
+			keys := groupNames(row.groups)
 			slowest := time.Duration(0)
 			for b.Loop() {
 				for round := range rounds {
@@ -390,7 +394,7 @@ func benchmarkSlowestAdd(b *testing.B) {
 			}
 			b.ReportMetric(float64(slowest), "ns/op")
 		})
-		mapCycles(b, op)
+		b.Run(op, mapCycles)
 	}
 }
 
@@ -408,7 +412,7 @@ func benchmarkKey(b *testing.B) {
 		b.Fatal(k, err)
 	}
 	g.Add(1, k)
-	besideMapCycle(b, "Key of a known group", turn, func(b *testing.B) time.Duration {
+	besideMapCycle(b, turn, func(b *testing.B) time.Duration {
 		return timed(func() {
 			for range turn {
 				if _, err := g.Key(&m, amqpjms.GroupIDHeader); err != nil {

@@ -1,18 +1,17 @@
 // Command benchtable prints a table of benchmarks. It is the output of make bench.
 //
-//	go test -run '^$' -bench . ./internal/bench . | benchtable [-counts N] [-peers NAME,NAME]
+//	go test -run '^$' -bench . ./internal/bench . | benchtable [-counts N]
 //
 // It reads the output of one or more runs of go test. A benchmark is named
-// BenchmarkGROUP/OPERATION/lib=NAME: amqpjms is this module, go-amqp, qpid-jms, proton-j, broker-j,
-// artemis and activemq do the same operation, and other names are yardsticks, such as map-cycle.
-// Each count is compared with the same count of the others. For peers on the JVM, the table has
-// only ratios.
+// BenchmarkGROUP/OPERATION/lib=NAME: amqpjms is this module, go-amqp does the same operation, and
+// other names are yardsticks, such as map-cycle. Each count is compared with the same count of the
+// others.
 //
 // An operation with an element n=1000 is in the second part of the table, which shows how its time
 // grows with n.
 //
 // The exit code is 1 if a benchmark failed, a line is truncated, runs are from different machines,
-// or a measurement is missing: a count, a unit, amqpjms, one of -peers, or a library that another
+// or a measurement is missing: a count, a unit, amqpjms, or a library that another
 // variant of the operation has. Variants differ after the second slash. The table shows what is
 // there.
 package main
@@ -32,12 +31,11 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/amqpjms/amqpjms/internal/bench/paired"
 )
 
 const ours, goAMQP = "amqpjms", "go-amqp"
-
-// peers do the same operations as this module.
-var peers = []string{goAMQP, "qpid-jms", "proton-j", "broker-j", "artemis", "activemq"}
 
 // yardsticks explains the other names in the table's head.
 var yardsticks = []struct{ lib, does string }{
@@ -56,7 +54,6 @@ func run(args []string, in io.Reader, out, errs io.Writer) int {
 	flags := flag.NewFlagSet("benchtable", flag.ContinueOnError)
 	flags.SetOutput(errs)
 	counts := flags.Int("counts", 0, "required `number` of counts of each benchmark; 0: the same for all")
-	want := flags.String("peers", "", "comma-separated `names` of required peers")
 	if err := flags.Parse(args); err != nil {
 		return 2
 	}
@@ -66,7 +63,7 @@ func run(args []string, in io.Reader, out, errs io.Writer) int {
 	}
 	r := report{progress: errs, machine: map[string]string{}}
 	r.read(in)
-	r.check(*counts, strings.FieldsFunc(*want, func(c rune) bool { return c == ',' }))
+	r.check(*counts)
 	if r.operations != nil {
 		if err := r.print(out); err != nil {
 			r.fail("%v", err)
@@ -203,17 +200,15 @@ func (r *report) benchmark(line string) (*operation, error) {
 }
 
 // check reports missing measurements.
-func (r *report) check(counts int, want []string) {
+func (r *report) check(counts int) {
 	if r.operations == nil {
 		r.fail("no benchmarks")
 	}
 	counts = cmp.Or(counts, r.counts())
-	all := map[string]bool{}
 	families := map[string]map[string]bool{} // libs of all variants
 	named := map[string]map[string]bool{}    // libs of an operation for any n
 	for _, o := range r.operations {
 		for _, lib := range slices.Sorted(maps.Keys(o.libs)) {
-			all[lib] = true
 			note(families, o.family, lib)
 			note(named, o.group+o.name, lib)
 			if n := len(o.libs[lib]); n != counts {
@@ -235,11 +230,6 @@ func (r *report) check(counts int, want []string) {
 			if lib != ours && !named[o.group+o.name][lib] {
 				r.fail("%v: missing %s", o, lib)
 			}
-		}
-	}
-	for _, lib := range want {
-		if !all[lib] {
-			r.fail("missing %s", lib)
 		}
 	}
 }
@@ -326,7 +316,7 @@ func (r *report) head() string {
 	}
 	example := ""
 	for _, lib := range slices.Sorted(maps.Keys(libs)) {
-		if lib != ours && !slices.Contains(peers, lib) {
+		if lib != ours && lib != goAMQP {
 			example = spaced(lib)
 		}
 	}
@@ -387,32 +377,26 @@ func (r *report) printGrowth(out io.Writer, group string) {
 	align(out, rows)
 }
 
-// A spread has the median, minimum and maximum of n ratios.
+// A spread is a ratio over n counts.
 type spread struct {
-	median, least, greatest float64
-	n                       int
+	paired.Ratio
+	n int
 }
 
 func (s spread) String() string {
 	if s.n < spreadNeeds {
-		return three(s.median)
+		return paired.Figure(s.Median)
 	}
-	return three(s.median) + " (" + three(s.least) + "–" + three(s.greatest) + ")"
+	return paired.Figure(s.Median) + " (" + paired.Figure(s.Min) + "–" + paired.Figure(s.Max) + ")"
 }
 
 // ratios compares two benchmarks count by count.
 func ratios(a, b []measurement) spread {
-	var all []float64
+	var x, y []float64
 	for i := range min(len(a), len(b)) {
-		all = append(all, a[i]["ns/op"]/b[i]["ns/op"])
+		x, y = append(x, a[i]["ns/op"]), append(y, b[i]["ns/op"])
 	}
-	return spread{median(all), slices.Min(all), slices.Max(all), len(all)}
-}
-
-func median(all []float64) float64 {
-	slices.Sort(all)
-	n := len(all)
-	return (all[(n-1)/2] + all[n/2]) / 2
+	return spread{paired.Divide(x, y), len(x)}
 }
 
 // steepest returns the highest growth in time for ten times the n.
@@ -424,8 +408,8 @@ func steepest(ops []*operation) string {
 	for i, o := range ops[1:] {
 		step := ratios(o.libs[ours], ops[i].libs[ours])
 		tenfold := func(ratio float64) float64 { return math.Pow(ratio, 1/math.Log10(o.n/ops[i].n)) }
-		step = spread{tenfold(step.median), tenfold(step.least), tenfold(step.greatest), step.n}
-		if step.median > most.median {
+		step.Median, step.Min, step.Max = tenfold(step.Median), tenfold(step.Min), tenfold(step.Max)
+		if step.Median > most.Median {
 			most = step
 		}
 	}
@@ -443,7 +427,7 @@ func (o *operation) of(lib, unit string) (float64, bool) {
 	if all == nil {
 		return 0, false
 	}
-	return median(all), true
+	return paired.Median(all), true
 }
 
 func (o *operation) time(lib string) string {
@@ -451,7 +435,7 @@ func (o *operation) time(lib string) string {
 	if !ok {
 		return ""
 	}
-	return three(ns)
+	return paired.Figure(ns)
 }
 
 // times returns how many times as fast amqpjms is as a peer.
@@ -477,16 +461,16 @@ func others(ops ...*operation) string {
 			continue
 		}
 		var worst spread
-		isPeer := slices.Contains(peers, lib)
+		isPeer := lib == goAMQP
 		for _, o := range ops {
 			switch {
 			case o.libs[lib] == nil:
 			case isPeer:
-				if s := ratios(o.libs[lib], o.libs[ours]); worst.median == 0 || s.median < worst.median {
+				if s := ratios(o.libs[lib], o.libs[ours]); worst.Median == 0 || s.Median < worst.Median {
 					worst = s
 				}
 			default:
-				if s := ratios(o.libs[ours], o.libs[lib]); s.median > worst.median {
+				if s := ratios(o.libs[ours], o.libs[lib]); s.Median > worst.Median {
 					worst = s
 				}
 			}
@@ -523,35 +507,15 @@ func (o *operation) perByte(unit string) string {
 		}
 		all = append(all, cost/(speed*m["ns/op"]/1000))
 	}
-	return three(median(all))
-}
-
-// three formats v with at least three digits.
-func three(v float64) string {
-	switch {
-	case v < 9.995:
-		return strconv.FormatFloat(v, 'f', 2, 64)
-	case v < 99.95:
-		return strconv.FormatFloat(v, 'f', 1, 64)
-	}
-	return grouped(v)
+	return paired.Figure(paired.Median(all))
 }
 
 // number formats v, usually an integer.
 func number(v float64) string {
 	if v != math.Trunc(v) {
-		return three(v)
+		return paired.Figure(v)
 	}
-	return grouped(v)
-}
-
-// grouped formats an integer with commas between thousands.
-func grouped(v float64) string {
-	s := strconv.FormatFloat(v, 'f', 0, 64)
-	for i := len(s) - 3; i > 0; i -= 3 {
-		s = s[:i] + "," + s[i:]
-	}
-	return s
+	return paired.Whole(v)
 }
 
 // align prints columns, omitting empty ones. The first and last columns are left-aligned.

@@ -16,9 +16,9 @@ goarch: amd64
 pkg: example
 cpu: A CPU
 BenchmarkIDs/ParseID/ulong/lib=amqpjms-2       100   %v ns/op    0 B/op   0 allocs/op
-BenchmarkIDs/ParseID/ulong/lib=qpid-jms        100   %v ns/op
+BenchmarkIDs/ParseID/ulong/lib=go-amqp         100   %v ns/op
 BenchmarkIDs/ParseID/a_string/lib=amqpjms-2    100   %v ns/op    8 B/op   1 allocs/op
-BenchmarkIDs/ParseID/a_string/lib=qpid-jms     100   %v ns/op
+BenchmarkIDs/ParseID/a_string/lib=go-amqp      100   %v ns/op
 BenchmarkHeader/append/lib=amqpjms-2           100   %v ns/op    0 B/op   0 allocs/op
 BenchmarkHeader/append/lib=go-amqp-2           100   %v ns/op  120 B/op   4 allocs/op
 BenchmarkHeader/append/lib=plain-walk-2        100   %v ns/op    0 B/op   0 allocs/op
@@ -50,8 +50,8 @@ A map cycle inserts, looks up and deletes an entry of a map with 100,000 others.
 operation            ours  go-amqp       times as fast  allocations  beside others
 
 IDs
-  ParseID, ulong     12.0                                         0  1.50 (1.00–2.00) times as fast as qpid-jms
-  ParseID, a string  20.0                                         1  1.00 (0.50–1.50) times as fast as qpid-jms
+  ParseID, ulong     12.0     15.0    1.50 (1.00–2.00)            0
+  ParseID, a string  20.0     20.0    1.00 (0.50–1.50)            1
 
 Header
   append             9.00     88.0  11.0 (8.00–10,000)        0 / 4  2.00 (2.00–4.00) × plain walk
@@ -64,7 +64,7 @@ Growth    n=10  n=1,000   ten times the n  ns/byte  B/byte  allocations  beside 
   read n   100   40,000  20.0 (10.0–30.0)     40.0    0.10            1  5.00 (3.00–10.0) × map cycle
 `
 	var out, errs strings.Builder
-	code := run([]string{"-peers", "qpid-jms", "-counts", "3"}, strings.NewReader(strings.Join(threeRuns(), "")), &out, &errs)
+	code := run([]string{"-counts", "3"}, strings.NewReader(strings.Join(threeRuns(), "")), &out, &errs)
 	require.Equal(t, want, out.String())
 	require.Equal(t, strings.Repeat("benchtable: IDs\nbenchtable: Header\nbenchtable: Growth\n", 3), errs.String())
 	require.Zero(t, code)
@@ -95,18 +95,13 @@ IDs
   ParseID  10.0            0  0.50 × checked walk
 `, table(ids+"BenchmarkIDs/ParseID/lib=checked-walk 1 20 ns/op\n"))
 	require.Equal(t, `2 counts: times are medians in ns per operation; the spread of ratios needs 3 counts.
+Allocations: amqpjms / go-amqp.
 
-operation  ours  allocations  beside others
+operation  ours  go-amqp  times as fast  allocations
 
 IDs
-  ParseID  10.0            0  2.00 times as fast as qpid-jms
-`, table(strings.Repeat(ids+"BenchmarkIDs/ParseID/lib=qpid-jms 1 20 ns/op\n", 2)))
-}
-
-// With an even number of counts, the median is between two.
-func TestMedian(t *testing.T) {
-	require.Equal(t, 2.5, median([]float64{9, 3, 1, 2}))
-	require.Equal(t, 3.0, median([]float64{9, 3, 1}))
+  ParseID  10.0     20.0           2.00            0
+`, table(strings.Repeat(ids+"BenchmarkIDs/ParseID/lib=go-amqp 1 20 ns/op\n", 2)))
 }
 
 func TestProblems(t *testing.T) {
@@ -132,9 +127,8 @@ func TestProblems(t *testing.T) {
 		{"build failure", good + "FAIL\texample [build failed]\n", nil, "[build failed]"},
 		{"panic", good + "panic: why\n", nil, "panic: why"},
 		{"missing run", good, []string{"-counts", "6"}, "IDs, ParseID, ulong: amqpjms has 3 counts, want 6"},
-		{"extra run", good + "BenchmarkIDs/ParseID/ulong/lib=qpid-jms 1 1 ns/op\n", nil, "IDs, ParseID, ulong: amqpjms has 3 counts, want 4"},
-		{"missing peer", good, []string{"-peers", "qpid-jms,proton-j"}, "missing proton-j"},
-		{"peer missing in a variant", without("ulong/lib=qpid-jms"), nil, "IDs, ParseID, ulong: missing qpid-jms"},
+		{"extra run", good + "BenchmarkIDs/ParseID/ulong/lib=go-amqp 1 1 ns/op\n", nil, "IDs, ParseID, ulong: amqpjms has 3 counts, want 4"},
+		{"peer missing in a variant", without("ulong/lib=go-amqp"), nil, "IDs, ParseID, ulong: missing go-amqp"},
 		{"amqpjms missing", without("ulong/lib=amqpjms"), nil, "IDs, ParseID, ulong: missing amqpjms"},
 		{"amqpjms missing for an n", without("n=1e3/lib=amqpjms"), nil, "Growth, read n, n=1000: missing amqpjms"},
 		{"no lib", good + "BenchmarkX-2 1 1 ns/op\n", nil, "missing lib=: BenchmarkX-2"},

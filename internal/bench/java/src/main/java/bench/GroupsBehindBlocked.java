@@ -17,13 +17,11 @@ import org.openjdk.jmh.annotations.TearDown;
 /** A consumer takes messages behind many others whose owner takes none. */
 @State(Scope.Thread)
 public class GroupsBehindBlocked {
+    private static final int BLOCKED = 1000;
     private static final int TURN = 1000;
 
     @Param({"assigned", "shared"})
     public GroupQueue.Strategy strategy;
-
-    @Param({"1000", "10000", "100000", "1000000"})
-    public int blocked;
 
     private GroupQueue queue;
     private GroupConsumer consumer;
@@ -42,7 +40,7 @@ public class GroupsBehindBlocked {
             queue.add(GroupMessage.of(0, group));
             Check.equal(queue.next(other) != null, true, "the other consumer has a message");
         }
-        for (int i = 0; i < blocked; i++) {
+        for (int i = 0; i < BLOCKED; i++) {
             queue.add(GroupMessage.of(i, theirs[i % theirs.length]));
         }
     }
@@ -56,7 +54,6 @@ public class GroupsBehindBlocked {
 
     @Benchmark
     @OperationsPerInvocation(TURN)
-    @Operation("Groups/next, behind n blocked messages/{strategy}/n={blocked}/lib=broker-j")
     public QueueEntry[] next() {
         for (int i = 0; i < TURN; i++) {
             taken[i] = queue.next(consumer);

@@ -18,12 +18,10 @@ import org.openjdk.jmh.annotations.State;
 @State(Scope.Thread)
 public class GroupsClose {
     private static final int MESSAGES = 100_000;
+    private static final int GROUPS = 1000;
 
     @Param({"assigned", "shared"})
     public GroupQueue.Strategy strategy;
-
-    @Param({"1 group", "1000 groups", "100,000 groups"})
-    public String groups;
 
     private final List<QueueEntry> held = new ArrayList<>(MESSAGES);
     private GroupQueue queue;
@@ -32,7 +30,7 @@ public class GroupsClose {
     @Setup
     public void setup() {
         queue = GroupQueue.of(strategy);
-        String[] names = GroupNames.of(Integer.parseInt(groups.replace(",", "").replaceFirst(" .*", "")));
+        String[] names = GroupNames.of(GROUPS);
         for (int i = 0; i < MESSAGES; i++) {
             queue.add(GroupMessage.of(i, names[i % names.length]));
         }
@@ -49,7 +47,6 @@ public class GroupsClose {
 
     @Benchmark
     @OperationsPerInvocation(MESSAGES)
-    @Operation("Groups/close, for each message, {groups}/{strategy}/lib=broker-j")
     public void close() {
         queue.close(consumer, held); // fails without all messages
     }

@@ -16,11 +16,10 @@ import org.openjdk.jmh.annotations.TearDown;
 /** A new consumer takes its first message, behind many others whose owner takes none. */
 @State(Scope.Thread)
 public class GroupsFirstBehindBlocked {
+    private static final int BLOCKED = 1000;
+
     @Param({"assigned", "shared"})
     public GroupQueue.Strategy strategy;
-
-    @Param({"1000", "10000", "100000", "1000000"})
-    public int blocked;
 
     private GroupQueue queue;
     private GroupConsumer consumer;
@@ -35,10 +34,10 @@ public class GroupsFirstBehindBlocked {
             queue.add(GroupMessage.of(0, names[i]));
             Check.equal(queue.next(other) != null, true, "the other consumer has a message");
         }
-        for (int i = 0; i < blocked; i++) {
+        for (int i = 0; i < BLOCKED; i++) {
             queue.add(GroupMessage.of(i, names[i % 100]));
         }
-        queue.add(GroupMessage.of(blocked, names[100]));
+        queue.add(GroupMessage.of(BLOCKED, names[100]));
     }
 
     @Setup(Level.Invocation)
@@ -47,7 +46,6 @@ public class GroupsFirstBehindBlocked {
     }
 
     @Benchmark
-    @Operation("Groups/first next, behind n blocked messages/{strategy}/n={blocked}/lib=broker-j")
     public QueueEntry next() {
         return taken = queue.next(consumer);
     }

@@ -45,7 +45,6 @@ public class GroupsFirstRefusal {
 
     @Benchmark
     @OperationsPerInvocation(GROUPS)
-    @Operation("Groups/first next, for each group refused/{strategy}/lib=broker-j")
     public QueueEntry next() {
         return queue.next(consumer);
     }

@@ -49,7 +49,6 @@ public class GroupsPastRefused {
     }
 
     @Benchmark
-    @Operation("Groups/next, past 100,000 refused groups/{strategy}/lib=broker-j")
     public QueueEntry next() {
         return taken = queue.next(consumer);
     }

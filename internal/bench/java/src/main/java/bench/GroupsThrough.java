@@ -59,7 +59,6 @@ public class GroupsThrough {
 
     @Benchmark
     @OperationsPerInvocation(TURN)
-    @Operation("Groups/add, next, settle, 10,000 groups {order}/{strategy}/lib=broker-j")
     public void through() {
         for (int i = 0; i < TURN; i++) {
             queue.add(read[i]);

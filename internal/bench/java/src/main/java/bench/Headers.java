@@ -25,14 +25,12 @@ public class Headers {
     }
 
     @Benchmark
-    @Operation("Header/ParseHeader/lib=proton-j")
     public Object decode() {
         codec.rewind(section);
         return codec.read();
     }
 
     @Benchmark
-    @Operation("Header/Header.AppendTo/lib=proton-j")
     public ByteBuffer encode() {
         return codec.write(header);
     }

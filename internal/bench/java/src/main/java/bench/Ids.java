@@ -12,7 +12,7 @@ import org.openjdk.jmh.annotations.State;
 /** Converting ids between decoded objects and JMS strings. */
 @State(Scope.Thread)
 public class Ids {
-    @Param("those of the inputs") // Main sets them
+    @Param({}) // the name of an input
     public String kind;
 
     private Object value;
@@ -30,19 +30,11 @@ public class Ids {
     }
 
     @Benchmark
-    @Operation("IDs/AppendMessageID/{kind}/lib=qpid-jms")
     public String messageIdString() {
         return AmqpMessageIdHelper.toMessageIdString(value);
     }
 
     @Benchmark
-    @Operation("IDs/JMSMessageID/{kind}/lib=qpid-jms")
-    public String sameString() {
-        return messageIdString();
-    }
-
-    @Benchmark
-    @Operation("IDs/ParseID/{kind}/lib=qpid-jms")
     public Object idObject() throws IdConversionException {
         return AmqpMessageIdHelper.toIdObject(jms);
     }

@@ -33,13 +33,6 @@ final class Inputs {
         return inputs;
     }
 
-    /** Returns each x in names PREFIX/x or PREFIX/x/y once, in file order. */
-    String[] below(String prefix) {
-        return bytes.keySet().stream().filter(name -> name.startsWith(prefix + "/"))
-                .map(name -> name.substring(prefix.length() + 1).replaceFirst("/.*", "")).distinct()
-                .toArray(String[]::new);
-    }
-
     byte[] bytes(String name) {
         byte[] b = bytes.get(name);
         if (b == null) {

@@ -19,7 +19,7 @@ import org.openjdk.jmh.infra.Blackhole;
 public class Messages {
     private static final Symbol DELIVERY_TIME = Symbol.valueOf("x-opt-delivery-time");
 
-    @Param("those of the inputs") // Main sets them
+    @Param({}) // the name of an input
     public String body;
 
     private final Codec codec = new Codec();
@@ -37,22 +37,13 @@ public class Messages {
 
     /** Decodes the whole message, as proton-j cannot split it into sections. */
     @Benchmark
-    @Operation("Message/Parse/{body}/lib=proton-j")
     public Message decode() {
         message.decode(wire, 0, wire.length);
         return message;
     }
 
-    /** Decodes the whole message, without converting it to what JMS reads. */
-    @Benchmark
-    @Operation("Message/Parse and Parts/{body}/lib=proton-j")
-    public Message parts() {
-        return decode();
-    }
-
     /** Reads header, message id, group id and delivery time, without decoding sections after the properties. */
     @Benchmark
-    @Operation("Message/peek/{body}/lib=proton-j")
     public void peek(Blackhole seen) {
         codec.rewind(buffer);
         Header header = null;

@@ -32,7 +32,7 @@ import org.openjdk.jmh.annotations.State;
 /** Parsing selectors, and evaluating them on a broker's own form of a message and on bytes. */
 @State(Scope.Thread)
 public class Selectors {
-    @Param("those of the inputs") // Main sets them
+    @Param({}) // the name of an input
     public String selector;
 
     private String text;
@@ -73,19 +73,16 @@ public class Selectors {
 
     /** Parses as Artemis does for an AMQP attach. */
     @Benchmark
-    @Operation("Selectors/ParseSelector/{selector}/lib=artemis")
     public Filter parseArtemis() throws ActiveMQException {
         return FilterImpl.createFilter(SelectorTranslator.convertToActiveMQFilterString(text));
     }
 
     @Benchmark
-    @Operation("Selectors/Matches/{selector}/lib=artemis")
     public boolean matchArtemis() {
         return artemis.match(artemisMessage);
     }
 
     @Benchmark
-    @Operation("Selectors/Parse and Matches/{selector}/lib=artemis")
     public boolean verdictOfArtemis() {
         return artemis.match(artemisMessage());
     }
@@ -96,20 +93,17 @@ public class Selectors {
 
     /** Parses without ActiveMQ's cache. */
     @Benchmark
-    @Operation("Selectors/ParseSelector/{selector}/lib=activemq")
     public BooleanExpression parseActiveMQ() throws Exception {
         SelectorParser.clearCache();
         return SelectorParser.parse(text);
     }
 
     @Benchmark
-    @Operation("Selectors/Matches/{selector}/lib=activemq")
     public boolean matchActiveMQ() throws Exception {
         return matchActiveMQ(activemqMessage);
     }
 
     @Benchmark
-    @Operation("Selectors/Parse and Matches/{selector}/lib=activemq")
     public boolean verdictOfActiveMQ() throws Exception {
         return matchActiveMQ(activemqMessage());
     }
@@ -124,19 +118,16 @@ public class Selectors {
     }
 
     @Benchmark
-    @Operation("Selectors/ParseSelector/{selector}/lib=broker-j")
     public JMSSelectorFilter parseBrokerJ() throws Exception {
         return new JMSSelectorFilter(text);
     }
 
     @Benchmark
-    @Operation("Selectors/Matches/{selector}/lib=broker-j")
     public boolean matchBrokerJ() {
         return brokerJ.matches(brokerJMessage);
     }
 
     @Benchmark
-    @Operation("Selectors/Parse and Matches/{selector}/lib=broker-j")
     public boolean verdictOfBrokerJ() throws Exception {
         return brokerJ.matches(brokerJMessage());
     }

@@ -62,7 +62,6 @@ public class Sending {
     }
 
     @Benchmark
-    @Operation("Producer/Prepare and MarshalBinary/lib=proton-j")
     public int send() {
         Header header = new Header();
         header.setDurable(true);

@@ -23,7 +23,7 @@ import org.apache.qpid.server.queue.QueueEntry;
  * <p>It skips traces with more than messages, groups, plain consumers, credit, accept, release and close, and those where several
  * waiting consumers could get a message: that choice is up to parts of the broker that are missing here.
  */
-final class Traces {
+public final class Traces {
     /** The number of suitable traces. If there are fewer, the files or their reader changed. */
     private static final int ENOUGH = 60;
 
@@ -54,8 +54,9 @@ final class Traces {
         queue = GroupQueue.of(strategy, GroupQueue.BUCKETS);
     }
 
-    /** Replays the traces in a directory and returns their number. */
-    static int replay(Path folder) throws IOException {
+    /** Replays the traces in the directory that the argument names. */
+    public static void main(String[] args) throws IOException {
+        Path folder = Path.of(args[0]);
         int replayed = 0;
         try (DirectoryStream<Path> files = Files.newDirectoryStream(folder, "*.txt")) {
             for (Path file : files) {
@@ -69,7 +70,6 @@ final class Traces {
         if (replayed < ENOUGH) {
             throw new IllegalStateException("only " + replayed + " traces to replay in " + folder);
         }
-        return replayed;
     }
 
     private static boolean replay(String[] lines) {

@@ -23,7 +23,6 @@ public class Writing {
     }
 
     @Benchmark
-    @Operation("Append/write, 256 B/lib=proton-j")
     public int write() {
         return message.encode(out, 0, out.length);
     }
