@@ -46,11 +46,13 @@ func (b jmhBenchmark) start(w *workshop) (runner, error) {
 	defer listener.Close()
 	length := w.scaled(measurement)
 	ms := fmt.Sprint(length.Milliseconds(), "ms")
+	// Without a heap that is touched at the start, page faults would slow the JVM long after its warm-up.
+	flags := fmt.Sprintf(`-Xms512m -XX:+AlwaysPreTouch "-Dbench.inputs=%s" -Dbench.port=%d`, w.inputs(), listener.Addr().(*net.TCPAddr).Port)
 	cmd := java(
+		"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", // only for JMH's launcher, which then starts sooner
 		"-Djmh.ignoreLock=true", // the JVMs of a row live at the same time
-		"-Dbench.inputs="+w.inputs(), fmt.Sprint("-Dbench.port=", listener.Addr().(*net.TCPAddr).Port),
 		"org.openjdk.jmh.Main", "^bench."+regexp.QuoteMeta(b.method)+"$", "-prof", "bench.Turns",
-		"-f", "1", "-foe", "true", "-bm", "avgt", "-tu", "ns",
+		"-f", "1", "-jvmArgs", flags, "-foe", "true", "-bm", "avgt", "-tu", "ns",
 		"-wi", strconv.Itoa(int(w.scaled(warmUp)/length)), "-w", ms, "-i", strconv.Itoa(w.Rounds), "-r", ms)
 	for _, param := range strings.FieldsFunc(b.params, func(c rune) bool { return c == ';' }) {
 		cmd.Args = append(cmd.Args, "-p", param)
