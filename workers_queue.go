@@ -87,7 +87,7 @@ func (q *workQueue) next() *job {
 	}
 	if len(q.due) > 0 {
 		j := q.due[0]
-		q.due = q.due[1:]
+		q.due[0], q.due = nil, q.due[1:] // or an idle consumer would keep its messages
 		q.free--
 		return j
 	}

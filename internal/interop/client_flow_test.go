@@ -96,6 +96,7 @@ func TestClientWaitsForFullQueue(t *testing.T) {
 		f.awaitMore(t, 50)
 		sent := f.awaitStandstill(t, 500)
 		t.Logf("the queue took %d messages", sent)
+		require.GreaterOrEqual(t, c.Status().Blocked, time.Second)
 		f.stop(t)
 
 		in := c.mailbox(t, q.consumer())
@@ -122,6 +123,8 @@ func TestClientWaitsForMemoryAlarm(t *testing.T) {
 	}
 	_, err := c.Send(limitedTo(t, time.Second), amqpjms.Producer{Destination: amqpjms.Queue.Named("interop")}, amqpjms.NewText("on a new link"))
 	assert.ErrorIs(t, err, amqpjms.ErrNotSent)
+	assert.GreaterOrEqual(t, c.Status().Blocked, time.Second)
+	assert.NoError(t, c.Status().Err)
 
 	rabbitmqctl("set_vm_memory_high_watermark", "0.6")
 	for i, f := range floods {

@@ -1,0 +1,77 @@
+// An example for a library that wraps the Client in an API of its own.
+
+package amqpjms_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"log/slog"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/amqpjmstest"
+)
+
+// A Delivery is a message that waits for Ack or Nack. Only the first call counts.
+type Delivery struct {
+	amqpjms.View
+	result chan error
+}
+
+func (d Delivery) Ack()  { d.end(nil) }
+func (d Delivery) Nack() { d.end(amqpjms.ErrRedeliver) }
+
+func (d Delivery) end(err error) {
+	select {
+	case d.result <- err:
+	default:
+	}
+}
+
+// Subscribe sends messages to out until ctx ends. As many as o.Handlers can wait for Ack at once.
+func Subscribe(ctx context.Context, c *amqpjms.Client, from amqpjms.Consumer, o *amqpjms.ConsumeOptions, out chan<- Delivery) error {
+	return c.Consume(ctx, from, o, func(link context.Context, v amqpjms.View) error {
+		d := Delivery{v, make(chan error, 1)}
+		abandon := func() { d.end(context.Canceled) } // the message returns to the broker
+		defer context.AfterFunc(ctx, abandon)()
+		defer context.AfterFunc(link, abandon)()
+		select {
+		case out <- d:
+			return <-d.result
+		case err := <-d.result:
+			return err
+		}
+	})
+}
+
+// A library turns Consume into a channel of messages with Ack and Nack.
+func Example_wrapper() {
+	broker := amqpjmstest.NewBroker()
+	defer broker.Close()
+	options := broker.Options()
+	options.Logger = slog.New(slog.DiscardHandler)
+	client, err := amqpjms.Dial(context.Background(), "amqp://test", options)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(context.Background())
+	orders := amqpjms.Queue.Named("orders")
+	if _, err := client.Send(context.Background(), amqpjms.Producer{Destination: orders}, amqpjms.NewText("3 apples")); err != nil {
+		log.Fatal(err)
+	}
+
+	ctx, unsubscribe := context.WithCancel(context.Background())
+	deliveries, ended := make(chan Delivery), make(chan error)
+	o := &amqpjms.ConsumeOptions{Settled: func(v amqpjms.View, err error) {
+		fmt.Printf("delivery %d is settled: %v\n", v.DeliveryCount(), err)
+	}}
+	go func() { ended <- Subscribe(ctx, client, amqpjms.Consumer{Destination: orders}, o, deliveries) }()
+	(<-deliveries).Nack()
+	(<-deliveries).Ack()
+	unsubscribe() // before the Client is closed
+	fmt.Println("ended:", <-ended, "left:", len(broker.Messages(orders)))
+	// Output:
+	// delivery 1 is settled: amqpjms: handed back to the broker
+	// delivery 2 is settled: <nil>
+	// ended: <nil> left: 0
+}
