@@ -28,6 +28,7 @@ type record struct {
 
 	// Its handlers.
 	runs, failed int
+	handedBack   int // by itself, or with its batch
 	succeeded    bool
 	doomed       bool // they have failed for good, or Attempts times
 
@@ -51,13 +52,15 @@ type queueRecord struct {
 
 // A jobRecord is what has been seen of a job.
 type jobRecord struct {
-	running   map[string]*message // by group
-	finished  int                 // runs of its handler, for each message of a batch
-	settled   int                 // messages that have left their queue by it
-	confirmed bool                // the broker has said that it has nothing for it
-	withheld  []withheld          // when it last said so
-	returned  bool
-	fulfilled bool // it has returned nil for its Limit
+	running    map[string]*message // by group
+	finished   int                 // runs of its handler, for each message of a batch
+	settled    int                 // messages that have left their queue by it
+	confirmed  bool                // the broker has said that it has nothing for it
+	withheld   []withheld          // when it last said so
+	unreported map[result]int      // how often the broker has seen a result, less how often Settled has told of it
+	returned   bool
+	overran    bool // it has returned ErrGraceOverrun
+	fulfilled  bool // it has returned nil for its Limit
 }
 
 // withheld is a message that an earlier link of a job keeps from the present one.

@@ -67,10 +67,18 @@ func (r *receiver) settle(delivery uint32, s protocol.State) {
 	}
 	r.event(e.label, "%s settles %s as %v%s", r.conn.socket.name, e.label, s.Outcome, within(s.Transaction))
 	if s.Transaction == "" {
-		r.conclude(delivery, s)
+		r.obey(delivery, s)
 	} else if t := r.conn.transactions[s.Transaction]; t != nil {
 		t.retired = append(t.retired, retirement{r, delivery, s})
 	}
+}
+
+// obey is conclude for an outcome that the Client has chosen.
+func (r *receiver) obey(delivery uint32, s protocol.State) {
+	if e := r.unsettled[delivery]; e != nil && r.job != nil {
+		r.job.noteResult(e.message, s)
+	}
+	r.conclude(delivery, s)
 }
 
 // conclude gives an outcome its effect, unless the link has given the message back.

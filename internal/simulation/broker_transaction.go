@@ -76,7 +76,7 @@ func (t *transaction) commit() protocol.State {
 		return protocol.State{Outcome: protocol.Rejected, Condition: "failed", Description: "STORE COMMIT FAILED: Transaction rolled back"}
 	}
 	for _, r := range t.retired {
-		r.conclude(r.delivery, r.state)
+		r.obey(r.delivery, r.state)
 	}
 	return protocol.State{Outcome: protocol.Accepted}
 }

@@ -29,6 +29,7 @@ type job struct {
 func (c *client) consumeAgainAndAgain(life, ctx context.Context, plan consumerPlan) {
 	for wait, again := time.Second, true; again; wait = min(2*wait, 10*time.Second) {
 		j := &job{consumerPlan: plan, client: c, began: c.now()}
+		j.unreported = map[result]int{}
 		c.locked(func() {
 			j.name = fmt.Sprintf("%s's job %d", c.name, len(c.jobs)+1)
 			c.jobs[j.name] = j
@@ -52,6 +53,9 @@ func (j *job) consume(ctx context.Context) error {
 		Link: func(o *amqp.ReceiverOptions) { o.Properties = map[string]any{jobProperty: j.name} }}
 	if j.from.deadLetter {
 		options.DeadLetter = amqpjms.Queue.Named(deadLetters)
+	}
+	if j.listens {
+		j.listen(options)
 	}
 	switch {
 	case j.from.transacted:
@@ -97,6 +101,8 @@ func (j *job) work(ctx context.Context, tx *amqpjms.Tx, m *message, v amqpjms.Vi
 	c.locked(func() {
 		if m.poison {
 			err = amqpjms.Permanent(errors.New(poisoned))
+		} else if m.handedBack < m.handBacks {
+			err = errHandBack()
 		} else if m.failed < m.failures {
 			err = errors.New(planned)
 		}
@@ -110,7 +116,7 @@ func (j *job) work(ctx context.Context, tx *amqpjms.Tx, m *message, v amqpjms.Vi
 	case m.reply != nil:
 		err = c.api.Reply(ctx, v, m.reply.build())
 	}
-	if err != nil {
+	if err != nil && !handsBack(err) {
 		c.locked(func() { m.noteFailure(err) })
 	}
 	return err

@@ -10,6 +10,8 @@ const (
 	limitCountsWhatIsKnown  exception = "`Limit` counts what the Client knows."
 	routerHasNoTransactions exception = "A router can pass a message on at once, although it is in a transaction."
 	scheduleSplitsCommit    exception = "The other outputs then arrive, some only after a restart, and the input comes back."
+	outcomeCanBeLost        exception = "A written outcome can still be lost, and the message then comes again."
+	commitMayBeUnknown      exception = "`Settled` is not called for a message that returns by a stop or a lost link, or whose commit has an unknown outcome."
 
 	// Rule 2.
 	handlerSendsAgain      exception = "A handler that sends and then loses its connection runs again, and sends again"
@@ -23,6 +25,7 @@ const (
 
 	// Rule 4.
 	brokerHasNoGroups     exception = "Across processes, the broker has to keep a group with one consumer"
+	groupGoesOn           exception = "Its group goes on without it."
 	lossReorders          exception = "The order of a group is the order in which the broker delivers, which [can change after a lost connection]"
 	tooManyReturned       exception = "A stop takes only the returned messages that fit the window and `Limit`, and that arrive in those 1.5 s and within `Grace`."
 	firstArrivesAtStop    exception = "If its first one arrives in that moment, it returns by itself, and later ones of its group can overtake it."

@@ -20,7 +20,7 @@ const (
 // judgeJob checks why a job has returned, and reports whether the program may start another.
 func (w *world) judgeJob(j *job, err error) (again bool) {
 	c, ends := j.client, j.limit > 0 || j.untilEmpty
-	j.returned = true
+	j.returned, j.overran = true, errors.Is(err, amqpjms.ErrGraceOverrun)
 	switch {
 	case err == nil && ends:
 		w.judgeDone(j)
@@ -101,6 +101,7 @@ func (w *world) judgeEnd() {
 		}
 		for _, j := range c.jobs {
 			w.judgeLimit(j)
+			w.judgeReports(j)
 		}
 	}
 	for _, m := range w.messages {

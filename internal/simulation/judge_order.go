@@ -26,6 +26,9 @@ func (w *world) judgeFinish(j *job, batch []*message, err error) {
 		if err == nil && !m.succeeded && !m.to.transacted {
 			w.judgeOrder(m)
 		}
+		if handsBack(err) {
+			m.handedBack++
+		}
 		m.succeeded = m.succeeded || err == nil
 	}
 }
@@ -36,6 +39,7 @@ func (w *world) judgeOrder(m *message) {
 	for e := m.previous; e != nil; e = e.previous {
 		switch {
 		case e.left, !m.to.transacted && (e.succeeded || e.doomed):
+		case w.allows(groupGoesOn, e.handedBack > 0):
 		case w.allows(brokerHasNoGroups, m.ahead && !w.habits.assignsGroups && q.wasShared):
 		case w.allows(lossReorders, w.habits.returnsBehind && q.lostLink):
 		case w.allows(tooManyReturned, m.ahead && q.partlyTaken):

@@ -80,11 +80,12 @@ type message struct {
 	scheduled bool // it has a schedule of Classic's that repeats too often
 
 	// These are for the handler of an input.
-	takes    time.Duration
-	failures int  // the first runs that fail
-	poison   bool // each run fails with a permanent error
-	outputs  []*message
-	reply    *message
+	takes     time.Duration
+	failures  int  // the first runs that fail
+	handBacks int  // the first runs that return ErrRedeliver, before those
+	poison    bool // each run fails with a permanent error
+	outputs   []*message
+	reply     *message
 
 	input *message // whose handler sends this message, or nil
 	record
@@ -117,6 +118,7 @@ type consumerPlan struct {
 	untilEmpty                   bool
 	grace                        time.Duration
 	slowness                     int  // multiplies the time that a message takes
+	listens                      bool // it sets Settled
 	stubborn                     bool // its handler ignores its context
 }
 
@@ -181,7 +183,7 @@ func (s *scenario) String() string {
 	for _, c := range s.clients {
 		fmt.Fprintf(&b, "%s starts at %v and %s (%v): ClientID %q, MaxSessions %d, %d calls that send\n", c.name, c.start, c.ending, c.stop, c.id, c.maxSessions, len(c.calls))
 		for _, p := range c.consumers {
-			fmt.Fprintf(&b, "  consumes %s: Handlers %d, Held %d, Batch %d, Limit %d, UntilEmpty %t, Grace %v\n", p.from.name, p.handlers, p.held, p.batch, p.limit, p.untilEmpty, p.grace)
+			fmt.Fprintf(&b, "  consumes %s: Handlers %d, Held %d, Batch %d, Limit %d, UntilEmpty %t, Grace %v, Settled %t\n", p.from.name, p.handlers, p.held, p.batch, p.limit, p.untilEmpty, p.grace, p.listens)
 		}
 	}
 	return b.String()

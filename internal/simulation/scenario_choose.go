@@ -38,7 +38,25 @@ func choose(seed int) *scenario {
 	c.chooseQueues()
 	c.chooseClients()
 	c.chooseFaults()
+	c.chooseWrapping()
 	return &c.scenario
+}
+
+// chooseWrapping adds what libraries use that wrap a Client.
+func (c *chooser) chooseWrapping() {
+	for _, p := range c.clients {
+		for i := range p.consumers {
+			p.consumers[i].listens = c.oneIn(2)
+		}
+	}
+	if !c.oneIn(4) {
+		return
+	}
+	for _, m := range c.messages {
+		if m.to != nil && (m.to.kind == input || m.to.kind == direct) && c.oneIn(10) {
+			m.handBacks = c.between(1, 6)
+		}
+	}
 }
 
 func (c *chooser) chooseBroker() {
