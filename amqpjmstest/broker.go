@@ -69,17 +69,16 @@ func (b *Broker) Messages(queue amqpjms.Destination) []amqpjms.View {
 		return nil
 	}
 	var views []amqpjms.View
-	now := time.Now()
-	for _, encoded := range q.Messages(now) {
-		v, _ := viewOf(encoded, queue, now) // the queue has parsed it before
-		views = append(views, v)
+	for _, encoded := range q.Messages(time.Now()) {
+		views = append(views, viewOf(encoded, queue))
 	}
 	return views
 }
 
 // Cut ends every connection, as a network fault does. Answers on their way are lost, open transactions
 // roll back, temporary destinations end, and the messages that consumers hold return to their queues.
-// It returns when the Clients have noticed. They reconnect by themselves.
+// Clients reconnect by themselves. Cut returns when they have closed their ends, so a later Send never
+// has an unknown outcome because of it.
 func (b *Broker) Cut() {
 	b.mu.Lock()
 	cut := slices.Collect(maps.Keys(b.connections))
@@ -88,8 +87,7 @@ func (b *Broker) Cut() {
 	}
 	b.unlock()
 
-	// Otherwise it would be a matter of luck whether the test's next Send has an unknown outcome. There
-	// is a limit, as a test's own wrapper may keep a Client from reading.
+	// The wait has a limit, as a test's own wrapper of a socket may keep a Client from reading.
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	for _, c := range cut {

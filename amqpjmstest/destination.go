@@ -10,15 +10,21 @@ import (
 	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
 )
 
-// nameOf returns the name of a destination, without the prefix that a ClientOptions.Peer may have added.
-func nameOf(d amqpjms.Destination) string {
-	address := cmp.Or(d.Address, d.Name)
+// peerOf returns the peer for which an address is written. That is Artemis, unless a ClientOptions.Peer
+// has added its prefix.
+func peerOf(address string) amqpjms.Peer {
 	for _, p := range [...]amqpjms.Peer{amqpjms.ActiveMQ(), amqpjms.RabbitMQ(), amqpjms.RabbitMQ3()} {
 		if strings.HasPrefix(address, p.QueuePrefix) || strings.HasPrefix(address, p.TopicPrefix) {
-			return p.Destination(address, d.Kind, amqpjms.Queue).Name
+			return p
 		}
 	}
-	return address
+	return amqpjms.Artemis()
+}
+
+// nameOf returns the name of a destination, without any peer's prefix.
+func nameOf(d amqpjms.Destination) string {
+	address := cmp.Or(d.Address, d.Name)
+	return peerOf(address).Destination(address, d.Kind, amqpjms.Queue).Name
 }
 
 // resolve returns the destination that a link asks for, with its plain name. For a dynamic link it makes a

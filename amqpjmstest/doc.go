@@ -23,11 +23,12 @@
 //   - A message that returns after a cut keeps its delivery count, so it does not look redelivered.
 //     Artemis counts some lost connections, but a handler cannot rely on that.
 //   - The consumers of a queue take turns. A group stays with its first consumer until that leaves.
-//   - The selector of a subscription reads JMSPriority as AMQPriority; see [amqpjms.Consumer.Check].
+//   - A subscription selects on header fields by names such as AMQPriority; see [amqpjms.Consumer.Check].
 //
 // Unlike Artemis, it deletes a message that expires, refuses one for a temporary destination that has
-// ended, and adds no annotations to a dead letter. It has no wildcards, no addresses of the form a::b,
-// no permissions and no TLS. Its queues are never full.
+// ended, and adds no annotations to a dead letter. A selector on a queue cannot skip a message of a
+// group to get a later one. The Broker has no wildcards, no addresses of the form a::b, no permissions
+// and no TLS. Its queues are never full.
 //
 // A Client whose ClientOptions.Peer is set refuses what that peer lacks, such as a delay for RabbitMQ.
 // The Broker understands the addresses of each predefined peer, but takes on none of its habits.
@@ -40,5 +41,6 @@
 // a test that waits for a message which never comes fails at once, as a deadlock.
 //
 // A Client accepts a message a moment after its handler has returned. So before you look at
-// [Broker.Messages], call [testing/synctest.Wait], or let Consume return.
+// [Broker.Messages], call [testing/synctest.Wait], or let Consume return. Call it after [Broker.Cut] too:
+// a call that meets the last moment of the old connection can fail with [amqpjms.ErrNotSent].
 package amqpjmstest

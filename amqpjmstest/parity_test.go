@@ -22,9 +22,3 @@ func TestParity(t *testing.T) {
 		})
 	}
 }
-
-func newBroker(t *testing.T) *Broker {
-	b := NewBroker()
-	t.Cleanup(b.Close)
-	return b
-}

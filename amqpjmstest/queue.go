@@ -49,8 +49,7 @@ func (b *Broker) newQueueWith(o refqueue.Options) *queue {
 
 // undelivered returns a message with its delivery count set back, as Artemis does for a dead letter.
 func undelivered(encoded []byte) []byte {
-	var m amqpjms.RawMessage
-	_ = m.Parse(encoded) // a queue has parsed it before
+	m := parse(encoded)
 	m.Header.DeliveryCount = amqpjms.Opt[uint32]{}
 	return append(m.Header.AppendTo(nil), m.Rest...)
 }

@@ -3,7 +3,6 @@ package amqpjmstest
 import (
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/amqpjms/amqpjms"
 )
@@ -86,7 +85,7 @@ func (s *subscription) selects(l letter) bool {
 	case s.terms.selector == "":
 		return true
 	}
-	v, _ := viewOf(l.encoded, l.to, time.Now()) // Broker.check has parsed it
+	v := viewOf(l.encoded, l.to)
 	if strings.Contains(s.terms.selector, "AMQ") {
 		v = withArtemisNames(v)
 	}
@@ -110,12 +109,9 @@ func withArtemisNames(v amqpjms.View) amqpjms.View {
 		{Name: "AMQTimestamp", Value: timestamp},
 		{Name: "AMQUserID", Value: id.JMSMessageID()},
 	}}
-	var m amqpjms.RawMessage
-	_ = m.Parse(v.Encoded()) // as before
-	encoded, err := add.AppendTo(nil, &m)
-	if err != nil {
+	encoded, err := add.AppendTo(nil, parse(v.Encoded()))
+	if err != nil { // its properties are malformed
 		return v
 	}
-	v, _ = viewOf(encoded, amqpjms.Destination{}, time.Now())
-	return v
+	return viewOf(encoded, amqpjms.Destination{})
 }

@@ -25,9 +25,17 @@ func View(m *amqpjms.Message) (amqpjms.View, error) {
 	return b.Messages(to)[0], nil
 }
 
-// viewOf reads an encoded message as a Client does.
-func viewOf(encoded []byte, from amqpjms.Destination, now time.Time) (amqpjms.View, error) {
+// viewOf reads a message of a queue as a Client does.
+func viewOf(encoded []byte, from amqpjms.Destination) amqpjms.View {
+	m := parse(encoded)
+	to, _ := m.Property(amqpjms.FieldTo) // if it is malformed, the View says so
+	address, _ := to.Text()
+	return amqpjms.Consumer{Peer: peerOf(address), Destination: from}.ViewRaw(m, time.Now())
+}
+
+// parse returns the sections of a message that [Broker.check] has passed.
+func parse(encoded []byte) *amqpjms.RawMessage {
 	m := new(amqpjms.RawMessage)
-	err := m.Parse(encoded)
-	return amqpjms.Consumer{Peer: amqpjms.Artemis(), Destination: from}.ViewRaw(m, now), err
+	_ = m.Parse(encoded)
+	return m
 }

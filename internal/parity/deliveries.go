@@ -21,7 +21,7 @@ func deliveryScenarios() []Scenario {
 		run: func(w *world) {
 			w.send(w.queue, "a")
 			w.must(w.client.Consume(w.ctx, from(w.queue), &amqpjms.ConsumeOptions{Limit: 1}, giveUp))
-			w.note("%v; DLQ: %v", w.rest(w.client, from(w.queue)), w.take(w.client, w.own("DLQ"), 1))
+			w.note("%v; DLQ: %v", w.rest(w.client, from(w.queue)), w.take(w.client, w.deadLetters(), 1))
 		},
 	}, {
 		Name: "a Client moves a message to its own queue of dead letters",
@@ -33,7 +33,7 @@ func deliveryScenarios() []Scenario {
 			letters := w.take(w.client, from(dead), 1)
 			reason, err := letters[0].Property("DeadLetterReason").Text()
 			w.must(err)
-			w.note("%v %v; %v; DLQ: %v", letters, reason.Or(""), w.rest(w.client, from(w.queue)), w.rest(w.client, w.own("DLQ")))
+			w.note("%v %v; %v; DLQ: %v", letters, reason.Or(""), w.rest(w.client, from(w.queue)), w.rest(w.client, w.deadLetters()))
 		},
 	}, {
 		Name: "a failed delivery is counted, and a released one is not", // [amqp 3.4.4] [amqp 3.4.5]
@@ -57,7 +57,20 @@ func deliveryScenarios() []Scenario {
 		run: func(w *world) {
 			w.send(w.queue, "a")
 			w.note("%v", w.settle(slices.Repeat([]amqpjms.Outcome{amqpjms.ModifiedFailed}, 10)...))
-			w.note("DLQ: %v; %v", w.take(w.client, w.own("DLQ"), 1), w.rest(w.client, from(w.queue)))
+			w.note("DLQ: %v; %v", w.take(w.client, w.deadLetters(), 1), w.rest(w.client, from(w.queue)))
+		},
+	}, {
+		Name: "a handler that keeps handing a message back sends it to DLQ",
+		Want: "a a/2 a/3 a/4 a/5 a/6 a/7 a/8 a/9 a/10; DLQ: a",
+		run: func(w *world) {
+			w.send(w.queue, "a")
+			sick := listener{w: w, arrivals: make(chan amqpjms.View, 100)}
+			o := amqpjms.ConsumeOptions{Backoff: func(int) time.Duration { return time.Millisecond }}
+			w.serveWith(w.client, from(w.queue), o, func(_ context.Context, v amqpjms.View) error {
+				sick.arrivals <- v
+				return amqpjms.ErrRedeliver
+			})
+			w.note("%v; DLQ: %v", sick.next(10), w.take(w.client, w.deadLetters(), 1))
 		},
 	}, {
 		Name: "after a cut the Client reconnects, and its message returns", // Artemis counts that only for some kinds of cut
@@ -80,7 +93,7 @@ func deliveryScenarios() []Scenario {
 		run: func(w *world) {
 			w.send(w.queue, "a")
 			w.must(w.client.Consume(w.ctx, amqpjms.Consumer{Destination: w.queue, PreSettled: true}, &amqpjms.ConsumeOptions{Limit: 1}, giveUp))
-			w.note("%v; DLQ: %v", w.rest(w.client, from(w.queue)), w.rest(w.client, w.own("DLQ")))
+			w.note("%v; DLQ: %v", w.rest(w.client, from(w.queue)), w.rest(w.client, w.deadLetters()))
 		},
 	}}
 }

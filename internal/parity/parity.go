@@ -38,7 +38,7 @@ type Broker struct {
 	Cut     func() // ends the connections that were made with Options
 }
 
-// Run returns the scenario's notes. It uses destinations of its own, except for those of dead letters.
+// Run returns the scenario's notes. It uses destinations of its own, except for DLQ.
 func (s Scenario) Run(t *testing.T, b Broker) string {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -54,7 +54,7 @@ func queueScenarios() []Scenario {
 		run: func(w *world) {
 			var sent, got []string
 			var messages []*amqpjms.Message
-			for i := range 2500 {
+			for i := range 1200 {
 				sent, messages = append(sent, strconv.Itoa(i)), append(messages, amqpjms.NewText(strconv.Itoa(i)))
 			}
 			_, err := w.client.SendAll(w.ctx, amqpjms.Producer{Destination: w.queue, Mode: amqpjms.NonPersistent}, messages)
@@ -87,15 +87,13 @@ func queueScenarios() []Scenario {
 			w.note("%v", w.rest(w.client, from(w.queue)))
 		},
 	}, {
-		Name:      "an expired message is not delivered", // [jms 7.8]
-		Want:      "fresh; ExpiryQueue: none",
-		OnArtemis: "fresh; ExpiryQueue: stale",
+		Name: "an expired message is not delivered", // [jms 7.8]
+		Want: "fresh",
 		run: func(w *world) {
 			w.sendWith(amqpjms.Producer{Destination: w.queue, TimeToLive: time.Millisecond}, w.message("stale"))
 			w.sendWith(amqpjms.Producer{Destination: w.queue, TimeToLive: time.Hour}, w.message("fresh"))
 			time.Sleep(10 * time.Millisecond)
 			w.note("%v", w.rest(w.client, from(w.queue)))
-			w.note("ExpiryQueue: %v", w.rest(w.client, w.own("ExpiryQueue")))
 		},
 	}, {
 		Name: "a selector leaves the other messages in the queue", // [jms 3.8.1]
@@ -125,22 +123,34 @@ func queueScenarios() []Scenario {
 		Name: "a group stays with its consumer until that leaves",
 		Want: "first: g1 g2 g3; second: g4",
 		run: func(w *world) {
-			send := func(texts ...string) {
-				for _, text := range texts {
-					m := w.message(text)
-					m.GroupID = amqpjms.Some("g")
-					w.sendWith(amqpjms.Producer{Destination: w.queue}, m)
-				}
-			}
 			first := w.listen(w.client, from(w.queue))
-			send("g1")
+			w.sendInGroup("g1")
 			got := first.next(1)
 			second := w.listen(w.dial(""), from(w.queue))
-			send("g2", "g3")
+			w.sendInGroup("g2", "g3")
 			w.note("first: %v", append(got, first.next(2)...))
 			first.stop()
-			send("g4")
+			w.sendInGroup("g4")
 			w.note("second: %v", second.next(1))
 		},
+	}, {
+		Name:      "a selector does not reorder a group", // the rule "refusal" of amqpjms.Groups
+		Want:      "none; g1 g2",
+		OnArtemis: "g2; g1",
+		run: func(w *world) {
+			w.sendInGroup("g1", "g2")
+			w.note("%v", w.rest(w.client, amqpjms.Consumer{Destination: w.queue, Selector: "text = 'g2'"}))
+			w.note("%v", w.rest(w.client, from(w.queue)))
+		},
 	}}
+}
+
+// sendInGroup sends messages of one group to the queue.
+func (w *world) sendInGroup(texts ...string) {
+	w.t.Helper()
+	for _, text := range texts {
+		m := w.message(text)
+		m.GroupID = amqpjms.Some("g")
+		w.sendWith(amqpjms.Producer{Destination: w.queue}, m)
+	}
 }

@@ -94,9 +94,9 @@ func (w *world) sendWith(p amqpjms.Producer, m *amqpjms.Message) amqpjms.Stamp {
 // from returns the plain consumer of a destination.
 func from(d amqpjms.Destination) amqpjms.Consumer { return amqpjms.Consumer{Destination: d} }
 
-// own returns the consumer of this run's messages in a queue that all runs share.
-func (w *world) own(queue string) amqpjms.Consumer {
-	return amqpjms.Consumer{Destination: amqpjms.Queue.Named(queue), Selector: "run = '" + w.name + "'"}
+// deadLetters returns the consumer of this run's messages in DLQ, which all runs share.
+func (w *world) deadLetters() amqpjms.Consumer {
+	return amqpjms.Consumer{Destination: amqpjms.Queue.Named("DLQ"), Selector: "run = '" + w.name + "'"}
 }
 
 // take waits for n messages, and accepts them.
@@ -149,11 +149,16 @@ func (l listener) next(n int) (got views) {
 // serve consumes until stop is called or the test ends. It returns once the consumer is attached.
 func (w *world) serve(c *amqpjms.Client, from amqpjms.Consumer, handle func(context.Context, amqpjms.View) error) (stop func()) {
 	w.t.Helper()
+	return w.serveWith(c, from, amqpjms.ConsumeOptions{}, handle)
+}
+
+func (w *world) serveWith(c *amqpjms.Client, from amqpjms.Consumer, o amqpjms.ConsumeOptions, handle func(context.Context, amqpjms.View) error) (stop func()) {
+	w.t.Helper()
 	ctx, cancel := context.WithCancel(w.ctx)
 	started := make(chan error, 2)
-	o := &amqpjms.ConsumeOptions{Attached: sync.OnceFunc(func() { started <- nil })}
+	o.Attached = sync.OnceFunc(func() { started <- nil })
 	var running sync.WaitGroup
-	running.Go(func() { started <- c.Consume(ctx, from, o, handle) })
+	running.Go(func() { started <- c.Consume(ctx, from, &o, handle) })
 	stop = func() {
 		cancel()
 		running.Wait()

@@ -345,6 +345,7 @@ func TestBadInputChangesNothing(t *testing.T) {
 		"group is a list":      "\x00\x53\x73\xc0\x0c\x0b@@@@@@@@@@\x45",
 		"last value is a list": "\x00\x53\x74\xc1\x0b\x02\xa1\x07article\x45",
 	} {
+		require.Error(t, b.Check([]byte(encoded), at(0)), name)
 		require.Error(t, b.Publish([]byte(encoded), at(0)), name)
 	}
 	_, err := b.Attach(amqpjms.Link{Selector: "total LIKE 100"})

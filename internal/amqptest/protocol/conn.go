@@ -199,10 +199,14 @@ func (c *Conn) disposition(channel uint16, fields [][]byte) {
 	for id := first; id-first <= min(last-first, c.deliveries); id++ {
 		deliveries = append(deliveries, id)
 	}
+	state := ParseState(at(fields, 4))
 	for _, l := range c.sessions[channel] {
 		if l.Receiver {
-			c.handler.Disposition(l, deliveries, ParseState(at(fields, 4)))
+			c.handler.Disposition(l, deliveries, state)
 		}
+	}
+	if settled := isTrue(at(fields, 3)); !settled && state.Outcome != 0 && state.Transaction == "" { // the receiver settles second [amqp 2.8.3]
+		c.send(channel, composite(performDisposition, wire.AppendBoolean(nil, false), uintOf(first), uintOf(last), wire.AppendBoolean(nil, true), at(fields, 4)))
 	}
 }
 

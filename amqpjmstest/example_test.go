@@ -1,0 +1,94 @@
+package amqpjmstest_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/amqpjmstest"
+)
+
+// checkOrder is the handler under test.
+func checkOrder(_ context.Context, order amqpjms.View) error {
+	if n, err := order.Property("quantity").Long(); err != nil || n < 1 {
+		return amqpjms.Permanent(errors.New("want a positive quantity"))
+	}
+	return nil
+}
+
+func newOrder(article string, quantity int) *amqpjms.Message {
+	m := amqpjms.NewText(article)
+	m.Properties = []amqpjms.Entry{{Name: "quantity", Value: quantity}}
+	return m
+}
+
+// A test sends two orders, lets the handler work, and finds the bad one among the dead letters.
+func Example() {
+	ctx := context.Background()
+	broker := amqpjmstest.NewBroker()
+	defer broker.Close()
+	client, err := amqpjms.Dial(ctx, "amqp://test", broker.Options())
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(ctx)
+
+	orders := amqpjms.Queue.Named("orders")
+	if _, err := client.SendAll(ctx, amqpjms.Producer{Destination: orders}, []*amqpjms.Message{newOrder("apples", 3), newOrder("pears", 0)}); err != nil {
+		log.Fatal(err)
+	}
+	if err := client.Consume(ctx, amqpjms.Consumer{Destination: orders}, &amqpjms.ConsumeOptions{Limit: 2}, checkOrder); err != nil {
+		log.Fatal(err)
+	}
+
+	fmt.Println("orders left:", len(broker.Messages(orders)))
+	for _, letter := range broker.Messages(amqpjms.Queue.Named("DLQ")) {
+		text, _ := letter.Text()
+		fmt.Println("rejected:", text.Or(""))
+	}
+	// Output:
+	// orders left: 0
+	// rejected: pears
+}
+
+// The connection is lost while a handler runs, so it gets its message a second time.
+func ExampleBroker_Cut() {
+	ctx := context.Background()
+	broker := amqpjmstest.NewBroker()
+	defer broker.Close()
+	client, err := amqpjms.Dial(ctx, "amqp://test", broker.Options())
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(ctx)
+
+	orders, calls := amqpjms.Queue.Named("orders"), 0
+	if _, err := client.Send(ctx, amqpjms.Producer{Destination: orders}, newOrder("apples", 3)); err != nil {
+		log.Fatal(err)
+	}
+	err = client.Consume(ctx, amqpjms.Consumer{Destination: orders}, &amqpjms.ConsumeOptions{UntilEmpty: true}, func(context.Context, amqpjms.View) error {
+		if calls++; calls == 1 {
+			broker.Cut()
+		}
+		return nil
+	})
+	fmt.Println(calls, "calls,", client.Status().Reconnects, "reconnect,", err)
+	// Output: 2 calls, 1 reconnect, <nil>
+}
+
+// A handler is a function of a View, so a test can call it directly.
+func ExampleView() {
+	for _, quantity := range []int{3, 0} {
+		order, err := amqpjmstest.View(newOrder("apples", quantity))
+		if err != nil {
+			log.Fatal(err)
+		}
+		err = checkOrder(context.Background(), order)
+		fmt.Println(quantity, "given up:", errors.Is(err, amqpjms.ErrPermanent))
+	}
+	// Output:
+	// 3 given up: false
+	// 0 given up: true
+}
