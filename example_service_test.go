@@ -24,6 +24,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/amqpjmstest"
 )
 
 // A Producer adds to a message what a JMS client would, and a View reads it as a JMS application does.
@@ -299,10 +300,53 @@ func Example_configuration() {
 	// amqpjms: delivery mode "durable": want one of non-persistent, persistent
 }
 
+// The client id names this service to the broker. Only durable subscriptions need one.
+func ExampleDial() {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", &amqpjms.ClientOptions{ClientID: "billing"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(context.Background())
+}
+
+// sendTexts plays the application that sends to an example's service.
+func sendTexts(client *amqpjms.Client, to amqpjms.Destination, texts ...string) {
+	for _, text := range texts {
+		if _, err := client.Send(context.Background(), amqpjms.Producer{Destination: to}, amqpjms.NewText(text)); err != nil {
+			log.Fatal(err)
+		}
+	}
+}
+
+// stopAfter plays the signal that stops an example's service, once that has finished with n messages.
+func stopAfter(client *amqpjms.Client, n int64, stop func()) {
+	finished := func(c amqpjms.ConsumerStatus) bool { return c.Handled+c.GivenUp >= n }
+	for !slices.ContainsFunc(client.Status().Consumers, finished) {
+		time.Sleep(time.Millisecond)
+	}
+	stop()
+}
+
+// printQueues prints the texts that are in some queues.
+func printQueues(broker *amqpjmstest.Broker, names ...string) {
+	for _, name := range names {
+		var texts []string
+		for _, v := range broker.Messages(amqpjms.Queue.Named(name)) {
+			text, _ := v.Text()
+			texts = append(texts, text.Or(""))
+		}
+		fmt.Printf("%s: %q\n", name, texts)
+	}
+}
+
 func ExampleClient_Send() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", nil)
+	broker := amqpjmstest.NewBroker() // stands in for a real one
+	defer broker.Close()
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", broker.Options())
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -318,16 +362,25 @@ func ExampleClient_Send() {
 	case err != nil:
 		log.Printf("safe to send again: %v", err)
 	}
+	printQueues(broker, "orders")
+	// Output: orders: ["3 apples"]
 }
 
 func ExampleClient_Request() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", nil)
+	broker := amqpjmstest.NewBroker() // stands in for a real one
+	defer broker.Close()
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", broker.Options())
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer client.Close(context.Background())
+
+	// The responder is usually another service.
+	go client.Consume(ctx, amqpjms.Consumer{Destination: amqpjms.Queue.Named("prices")}, nil, func(ctx context.Context, request amqpjms.View) error {
+		return client.Reply(ctx, request, amqpjms.NewText("42 EUR"))
+	})
 
 	prices := amqpjms.Producer{Destination: amqpjms.Queue.Named("prices"), TimeToLive: 10 * time.Second}
 	reply, err := client.Request(ctx, prices, amqpjms.NewText("apples"))
@@ -341,6 +394,7 @@ func ExampleClient_Request() {
 		return
 	}
 	fmt.Println(text.Or(""))
+	// Output: 42 EUR
 }
 
 // A durable subscriber also gets what was published while it was away. This one handles 16 messages
@@ -348,11 +402,25 @@ func ExampleClient_Request() {
 func ExampleClient_Consume() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", &amqpjms.ClientOptions{ClientID: "billing"})
+	broker := amqpjmstest.NewBroker() // stands in for a real one
+	defer broker.Close()
+	options := broker.Options()
+	options.ClientID = "billing"
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", options)
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer client.Close(context.Background())
+
+	// An earlier run has made the subscription, and a sale was published since.
+	earlier := amqpjms.Consumer{Destination: amqpjms.Topic.Named("sales"), Subscription: "invoices", Durable: true}
+	running, leave := context.WithCancel(ctx)
+	defer leave()
+	if err := client.Consume(running, earlier, &amqpjms.ConsumeOptions{Attached: leave}, func(context.Context, amqpjms.View) error { return nil }); err != nil {
+		log.Fatal(err)
+	}
+	sendTexts(client, earlier.Destination, "3 apples")
+	go stopAfter(client, 1, stop)
 
 	sales := amqpjms.Consumer{Destination: amqpjms.Topic.Named("sales"), Subscription: "invoices", Durable: true}
 	err = client.Consume(ctx, sales, &amqpjms.ConsumeOptions{Handlers: 16}, func(_ context.Context, sale amqpjms.View) error {
@@ -366,26 +434,36 @@ func ExampleClient_Consume() {
 	if err != nil {
 		log.Print(err)
 	}
+	// Output: 3 apples
 }
 
 // An order that fails five times moves to a queue for dead letters.
 func ExampleClient_Consume_deadLetters() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", nil)
+	broker := amqpjmstest.NewBroker() // stands in for a real one
+	defer broker.Close()
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", broker.Options())
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer client.Close(context.Background())
+	sendTexts(client, amqpjms.Queue.Named("orders"), "3 apples")
+	go stopAfter(client, 1, stop)
 
 	orders := amqpjms.Consumer{Destination: amqpjms.Queue.Named("orders")}
 	options := &amqpjms.ConsumeOptions{Attempts: 5, DeadLetter: amqpjms.Queue.Named("orders.dead")}
+	options.Backoff = func(int) time.Duration { return time.Millisecond } // for a quick example
 	err = client.Consume(ctx, orders, options, func(context.Context, amqpjms.View) error {
 		return errors.New("out of stock") // becomes the property DeadLetterReason
 	})
 	if err != nil {
 		log.Print(err)
 	}
+	printQueues(broker, "orders", "orders.dead")
+	// Output:
+	// orders: []
+	// orders.dead: ["3 apples"]
 }
 
 // Once their cause is fixed, dead letters are sent back. Each leaves its queue only when the broker
@@ -393,11 +471,15 @@ func ExampleClient_Consume_deadLetters() {
 func ExampleClient_Forward() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", nil)
+	broker := amqpjmstest.NewBroker() // stands in for a real one
+	defer broker.Close()
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", broker.Options())
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer client.Close(context.Background())
+	sendTexts(client, amqpjms.Queue.Named("orders.dead"), "3 apples")
+	go stopAfter(client, 1, cancel)
 
 	dead := amqpjms.Consumer{Destination: amqpjms.Queue.Named("orders.dead")}
 	err = client.Consume(ctx, dead, nil, func(ctx context.Context, letter amqpjms.View) error {
@@ -406,6 +488,10 @@ func ExampleClient_Forward() {
 	if err != nil {
 		log.Print(err)
 	}
+	printQueues(broker, "orders", "orders.dead")
+	// Output:
+	// orders: ["3 apples"]
+	// orders.dead: []
 }
 
 // An outbox relay sends the rows of a table in order, and deletes them up to the first that failed.
@@ -501,10 +587,13 @@ func ExampleClient_ConsumeBatches() {
 func ExampleClient_Consume_untilEmpty() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
-	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", nil)
+	broker := amqpjmstest.NewBroker() // stands in for a real one
+	defer broker.Close()
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", broker.Options())
 	if err != nil {
 		log.Fatal(err)
 	}
+	sendTexts(client, amqpjms.Queue.Named("reports"), "January", "February")
 
 	reports := amqpjms.Consumer{Destination: amqpjms.Queue.Named("reports")}
 	options := &amqpjms.ConsumeOptions{UntilEmpty: true, Attempts: 5, DeadLetter: amqpjms.Queue.Named("reports.dead")}
@@ -519,6 +608,9 @@ func ExampleClient_Consume_untilEmpty() {
 	if err := errors.Join(err, client.Close(context.Background())); err != nil {
 		log.Fatal(err) // messages may be left
 	}
+	// Output:
+	// January
+	// February
 }
 
 // These messages for Client.Send hold JSON, bytes and a map.
@@ -571,35 +663,24 @@ func ExampleView_Map_handlers() {
 		return err
 	}
 
-	asBytes := amqp.NewMessage([]byte{0xca, 0xfe})
-	asMap := &amqp.Message{Value: map[string]any{"article": "apples", "quantity": int32(3)}, Annotations: amqp.Annotations{"x-opt-jms-msg-type": int8(amqpjms.MapMessage)}}
-	ctx, from := context.Background(), amqpjms.Consumer{}
-	if err := errors.Join(readBytes(ctx, from.View(asBytes, time.Now())), readMap(ctx, from.View(asMap, time.Now()))); err != nil {
+	viewOf := func(body amqpjms.Body) amqpjms.View {
+		v, err := amqpjmstest.View(&amqpjms.Message{Body: body})
+		if err != nil {
+			log.Fatal(err)
+		}
+		return v
+	}
+	order, err := amqpjms.MapBody(map[string]any{"article": "apples", "quantity": int32(3)})
+	if err != nil {
+		log.Fatal(err)
+	}
+	ctx := context.Background()
+	if err := errors.Join(readBytes(ctx, viewOf(amqpjms.BytesBody([]byte{0xca, 0xfe}))), readMap(ctx, viewOf(order))); err != nil {
 		log.Fatal(err)
 	}
 	// Output:
 	// cafe
 	// 3 apples
-}
-
-// A handler is a function of a View, so its unit test needs no broker.
-func ExampleClient_Consume_unitTest() {
-	errQuantity := errors.New("want a positive quantity")
-	handle := func(_ context.Context, order amqpjms.View) error {
-		if n, err := order.Property("quantity").Long(); err != nil || n < 1 {
-			return amqpjms.Permanent(errors.Join(errQuantity, err))
-		}
-		return nil
-	}
-
-	for _, quantity := range []int64{3, 0} {
-		m := &amqp.Message{Value: "apples", ApplicationProperties: map[string]any{"quantity": quantity}}
-		err := handle(context.Background(), amqpjms.Consumer{}.View(m, time.Now()))
-		fmt.Println(quantity, errors.Is(err, errQuantity))
-	}
-	// Output:
-	// 3 false
-	// 0 true
 }
 
 // A private authority has signed the certificate of this broker.
@@ -620,34 +701,6 @@ func ExampleDial_tls() {
 		log.Fatal(err)
 	}
 	defer client.Close(context.Background())
-}
-
-// A handler that takes its way to reply as a function can be tested without a broker. The service
-// passes client.Reply.
-func ExampleClient_Reply_unitTest() {
-	type replyFunc func(context.Context, amqpjms.View, *amqpjms.Message) error
-	quotePrices := func(reply replyFunc) func(context.Context, amqpjms.View) error {
-		return func(ctx context.Context, request amqpjms.View) error {
-			article, err := request.Text()
-			if err != nil {
-				return amqpjms.Permanent(err)
-			}
-			return reply(ctx, request, amqpjms.NewText(article.Or("")+" cost 42 EUR"))
-		}
-	}
-
-	handle := quotePrices(func(_ context.Context, _ amqpjms.View, m *amqpjms.Message) error {
-		fmt.Println("reply:", m.Body.Value)
-		return nil
-	})
-	for _, request := range []*amqp.Message{{Value: "apples"}, {Value: int64(7)}} {
-		err := handle(context.Background(), amqpjms.Consumer{}.View(request, time.Now()))
-		fmt.Println("given up:", errors.Is(err, amqpjms.ErrPermanent))
-	}
-	// Output:
-	// reply: apples cost 42 EUR
-	// given up: false
-	// given up: true
 }
 
 // Attempts starts again with each delivery, so it cannot stop a message that ends the process. The
@@ -954,10 +1007,15 @@ func ExampleWorkers() {
 func ExampleClient_ConsumeTx() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", nil)
+	broker := amqpjmstest.NewBroker() // stands in for a real one
+	defer broker.Close()
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", broker.Options())
 	if err != nil {
 		log.Fatal(err)
 	}
+	sendTexts(client, amqpjms.Queue.Named("orders"), "3 apples")
+	go stopAfter(client, 1, stop)
+
 	orders := amqpjms.Consumer{Destination: amqpjms.Queue.Named("orders")}
 	invoices := amqpjms.Producer{Destination: amqpjms.Queue.Named("invoices")}
 	shipments := amqpjms.Producer{Destination: amqpjms.Queue.Named("shipments")}
@@ -976,4 +1034,44 @@ func ExampleClient_ConsumeTx() {
 	if err := errors.Join(err, client.Close(context.Background())); err != nil {
 		log.Fatal(err)
 	}
+	printQueues(broker, "orders", "invoices", "shipments")
+	// Output:
+	// orders: []
+	// invoices: ["invoice for 3 apples"]
+	// shipments: ["ship 3 apples"]
+}
+
+// A transfer is booked on both accounts, or on neither.
+func ExampleClient_Transact() {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	broker := amqpjmstest.NewBroker() // stands in for a real one
+	defer broker.Close()
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", broker.Options())
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(context.Background())
+
+	debits := amqpjms.Producer{Destination: amqpjms.Queue.Named("debits")}
+	credits := amqpjms.Producer{Destination: amqpjms.Queue.Named("credits")}
+	for _, payee := range []string{"Bob", "nobody"} {
+		err := client.Transact(ctx, func(tx *amqpjms.Tx) error {
+			if _, err := tx.Send(debits, amqpjms.NewText("42 EUR from Alice")); err != nil {
+				return err
+			}
+			if payee == "nobody" {
+				return errors.New("no such account") // the debit is not sent
+			}
+			_, err := tx.Send(credits, amqpjms.NewText("42 EUR to "+payee))
+			return err
+		})
+		fmt.Println(payee, err)
+	}
+	printQueues(broker, "debits", "credits")
+	// Output:
+	// Bob <nil>
+	// nobody no such account
+	// debits: ["42 EUR from Alice"]
+	// credits: ["42 EUR to Bob"]
 }
