@@ -46,14 +46,14 @@ func BenchmarkClientTx(b *testing.B) {
 	scaled := func(count int) int { return 100 * settings.Scaled(count/100) }
 
 	// The JVMs compile their hot paths only after many commits, which are quick without the disk.
-	k.lap(jms(1, 8, 1), scaled(32_000), amqpjms.NonPersistent)
-	k.lap(jms(1, 1, 100), scaled(20_000), amqpjms.Persistent)
+	k.lap(jms(8, 1), scaled(32_000), amqpjms.NonPersistent)
+	k.lap(jms(1, 100), scaled(20_000), amqpjms.Persistent)
 	side := func(move mover, count int) func() cost {
 		return func() cost { return k.lap(move, scaled(count), amqpjms.Persistent) }
 	}
 	t := newSpeedTable(settings, "inputs", "`ConsumeTx`", "Qpid JMS")
 	for _, r := range rows {
-		t.compare(r.name, side(k.consumeTx(&amqpjms.ConsumeOptions{Handlers: r.handlers}), 4000), side(jms(1, r.handlers, r.perCommit), r.jmsCount))
+		t.compare(r.name, side(k.consumeTx(&amqpjms.ConsumeOptions{Handlers: r.handlers}), 4000), side(jms(r.handlers, r.perCommit), r.jmsCount))
 	}
 	t.print()
 }
@@ -106,16 +106,16 @@ func (k txTrack) consumeTx(o *amqpjms.ConsumeOptions) mover {
 }
 
 // startJMS starts interop.SpeedTx, and returns a function that makes its movers.
-func (k txTrack) startJMS(url string) func(connections, sessions, perCommit int) mover {
+func (k txTrack) startJMS(url string) func(sessions, perCommit int) mover {
 	cmd := java("SpeedTx", url, k.from.Name, k.to.Name)
 	cmd.Stderr = os.Stderr
 	commands, answers := must(cmd.StdinPipe()), bufio.NewReader(must(cmd.StdoutPipe()))
 	require.NoError(k.b, cmd.Start())
 	k.b.Cleanup(func() { assert.NoError(k.b, errors.Join(commands.Close(), cmd.Wait())) })
-	return func(connections, sessions, perCommit int) mover {
+	return func(sessions, perCommit int) mover {
 		return func(count int) cost {
 			c := cost{messages: count}
-			fmt.Fprintln(commands, count, connections, sessions, perCommit)
+			fmt.Fprintln(commands, count, sessions, perCommit)
 			_, err := fmt.Fscanln(answers, &c.elapsed, &c.cpu)
 			require.NoError(k.b, err)
 			return c

@@ -13,7 +13,7 @@ import java.util.concurrent.TimeUnit;
 import org.apache.qpid.jms.JmsConnectionFactory;
 
 /**
- * Qpid JMS's side of BenchmarkClientTx: {@code SpeedTx URL FROM TO}. It reads lines of "COUNT CONNECTIONS SESSIONS
+ * Qpid JMS's side of BenchmarkClientTx: {@code SpeedTx URL FROM TO}. It reads lines of "COUNT SESSIONS
  * MESSAGES-PER-COMMIT", and answers each with the elapsed time and its own CPU time, in nanoseconds.
  */
 public final class SpeedTx implements MessageListener {
@@ -32,31 +32,23 @@ public final class SpeedTx implements MessageListener {
 
     public static void main(String[] args) throws Exception {
         for (Scanner in = new Scanner(System.in); in.hasNext(); ) {
-            int count = in.nextInt();
-            Connection[] connections = new Connection[in.nextInt()];
-            int sessions = in.nextInt(), perCommit = in.nextInt();
+            int count = in.nextInt(), sessions = in.nextInt(), perCommit = in.nextInt();
             // With the default of 1000, the first sessions would take all of a short backlog.
             var factory = new JmsConnectionFactory(args[0] + "&jms.prefetchPolicy.all=" + Math.min(1000, count / sessions));
-            for (int i = 0; i < connections.length; i++) {
-                connections[i] = factory.createConnection();
-            }
+            Connection connection = factory.createConnection();
             Semaphore committed = new Semaphore(0);
             for (int i = 0; i < sessions; i++) {
-                Session session = connections[i % connections.length].createSession(Session.SESSION_TRANSACTED);
+                Session session = connection.createSession(Session.SESSION_TRANSACTED);
                 SpeedTx mover = new SpeedTx(session, args[2], perCommit, committed);
                 session.createConsumer(session.createQueue(args[1])).setMessageListener(mover);
             }
             long cpu = cpu(), start = System.nanoTime();
-            for (Connection connection : connections) {
-                connection.start();
-            }
+            connection.start();
             if (!committed.tryAcquire(count, 5, TimeUnit.MINUTES)) {
                 fail(new IllegalStateException("committed " + committed.availablePermits() + " of " + count));
             }
             String cost = (System.nanoTime() - start) + " " + (cpu() - cpu);
-            for (Connection connection : connections) {
-                connection.close();
-            }
+            connection.close();
             System.out.println(cost);
         }
     }
