@@ -68,7 +68,7 @@ func (s *consumption) run(ctx context.Context, link workSource, h handler) (done
 	})
 	setup := workSetup{
 		Workers: s.workers, policy: s, link: link, transport: s.link, stream: s.stream, tally: s.monitor.workTally,
-		givesUp: true, marksTried: s.conn.mayRoute, batchWait: s.options.BatchWait, untilEmpty: s.options.UntilEmpty, listener: s.options.Settled,
+		givesUp: true, marksTried: s.conn.mayRoute, batchWait: s.options.BatchWait, untilEmpty: s.options.UntilEmpty, listener: s.listener(),
 		handle: func(ctx context.Context, part []*work) (Outcome, error) { return Accepted, h.call(ctx, s.conn, part) },
 	}
 	if s.tx != nil {
@@ -97,6 +97,18 @@ func (s *consumption) run(ctx context.Context, link workSource, h handler) (done
 		return true, fmt.Errorf("amqpjms: browse %s: the link was lost, and a new one would start over: %w", quoteDestination(s.workers.Consumer.Destination), escaped(err))
 	}
 	return cause != nil && errors.Is(err, ErrGraceOverrun), err
+}
+
+// listener returns ConsumeOptions.Settled for the run, or nil.
+func (s *consumption) listener() func(View, error) {
+	if s.options.Settled == nil {
+		return nil
+	}
+	return func(v View, err error) {
+		if err != errAborted { // which has left no message
+			s.options.Settled(v, err)
+		}
+	}
 }
 
 func (s *consumption) view(envelope *amqp.Message) (View, error) {

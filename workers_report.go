@@ -3,7 +3,6 @@ package amqpjms
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -17,8 +16,7 @@ const errExpired = reason("the message has expired (ConsumeOptions.SkipExpired)"
 func (r *workRun) report(works []*work) {
 	for _, w := range works {
 		written := r.transport.AwaitWritten(w.index)
-		isMessage := !errors.Is(w.err, errAborted)
-		if isMessage && w.decision.final() && (written || r.commits(w) || r.Consumer.Browse) {
+		if w.decision.final() && (written || r.commits(w) || r.Consumer.Browse) {
 			r.tell(w, w.err)
 		}
 	}
