@@ -74,7 +74,8 @@ type connection struct {
 	closed  bool
 }
 
-func (k *connection) lost() bool { return isDone(k.amqp.Done()) }
+// lost reports whether the connection has ended. The transport may know that a moment before go-amqp.
+func (k *connection) lost() bool { return isDone(k.transport.Over()) || isDone(k.amqp.Done()) }
 
 // lossError returns why a lost connection has ended.
 func (k *connection) lossError() error { return cmp.Or(k.amqp.Err(), error(&amqp.ConnError{})) }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"strings"
 	"sync"
 	"testing"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/amqpjmstest"
 	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -345,5 +347,21 @@ func TestTransactGivesUpOnSessionsThatStayInUse(t *testing.T) {
 			require.NoError(t, errors.Join(g.sendText("y", "x"), g.sendText("z", "x"))) // they displace the coordinator
 		}
 		require.Zero(t, g.Status().Reconnects)
+	})
+}
+
+// The transport learns of a loss a moment before go-amqp does. Cut returns in between.
+func TestTransactWaitsForAConnectionThatIsGoingDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker := amqpjmstest.NewBroker()
+		defer broker.Close()
+		o := broker.Options()
+		o.Logger = slog.New(slog.DiscardHandler)
+		c := must(amqpjms.Dial(t.Context(), "amqp://test", o))
+		defer func() { require.NoError(t, c.Close(t.Context())) }()
+		for range 300 {
+			broker.Cut()
+			require.NoError(t, c.Transact(t.Context(), sending("", "q")))
+		}
 	})
 }

@@ -88,6 +88,9 @@ func (c *Conn) Peer() Peer {
 	return c.peer
 }
 
+// Over returns a channel that is closed when the peer has closed the connection, or that has failed.
+func (c *Conn) Over() <-chan struct{} { return c.over }
+
 // SetDeadline sets the deadline of reads and writes.
 func (c *Conn) SetDeadline(t time.Time) error {
 	_ = c.SetWriteDeadline(t) // cannot fail
