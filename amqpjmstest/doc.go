@@ -41,6 +41,5 @@
 // a test that waits for a message which never comes fails at once, as a deadlock.
 //
 // A Client accepts a message a moment after its handler has returned. So before you look at
-// [Broker.Messages], call [testing/synctest.Wait], or let Consume return. Call it after [Broker.Cut] too:
-// a call that meets the last moment of the old connection can fail with [amqpjms.ErrNotSent].
+// [Broker.Messages], call [testing/synctest.Wait], or let Consume return.
 package amqpjmstest
