@@ -1,17 +1,13 @@
 package transport
 
 import (
-	"bytes"
 	"fmt"
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
-const (
-	maxIncomplete = 1 << 16 // deliveries that a peer may interleave
-	maxSpare      = 4 << 20 // bytes that are kept for the next assembly
-)
+const maxIncomplete = 1 << 16 // deliveries that a peer may interleave
 
 // A Delivery says how much of a message has arrived.
 type Delivery uint8
@@ -23,17 +19,11 @@ const (
 	Whole
 )
 
-// An assembly is a message of which more frames may follow.
-type assembly struct {
-	encoded  []byte
-	delivery Delivery
-	settled  bool // by any of its frames
-}
-
 // A parcel is a message that waits for its ticket to come through go-amqp.
 type parcel struct {
-	assembly
-	channel uint16
+	encoded  []byte
+	delivery Delivery
+	channel  uint16
 }
 
 // Open returns the encoded message of an envelope that go-amqp has received. Call it once for each.
@@ -64,36 +54,28 @@ func (c *Conn) envelop(f *frame, prefix []byte) []byte {
 		if !more && !aborted && len(f.payload) <= r.maxMessage {
 			return wire.AppendSize(wire.AppendDescriptor(prefix, sectionData), wire.Binary, len(f.payload))
 		}
-		a, r.spare = &assembly{encoded: r.spare[:0], delivery: Whole}, nil
+		a = &assembly{delivery: Whole}
 		if r.incomplete[link] = a; len(r.incomplete) > maxIncomplete {
 			f.err = fmt.Errorf("more than %d incomplete deliveries", maxIncomplete)
 		}
 	}
 	a.settled = settled
-	a.add(f.payload, r.maxMessage)
+	a.add(f.payload, r.maxMessage, &r.spare)
+	p := parcel{delivery: a.delivery, channel: f.channel}
 	switch f.payload = nil; {
 	case aborted: // go-amqp would not count it, and so lose a credit
-		*a = assembly{delivery: Aborted}
+		p.delivery = Aborted
 		f.count = transferSettled
 		f.setFlag(transferSettled, true)
 	case more:
 		return prefix
+	default:
+		p.encoded = a.join()
 	}
-	delete(r.incomplete, link)
-	if cap(a.encoded) <= maxSpare {
-		r.spare, a.encoded = a.encoded, bytes.Clone(a.encoded)
-	}
+	r.forget(link)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.tickets++
-	c.parcels[c.tickets] = parcel{*a, f.channel}
+	c.parcels[c.tickets] = p
 	return wire.AppendUlong(wire.AppendDescriptor(prefix, sectionValue), c.tickets)
-}
-
-// add appends as much of a payload as the limit allows.
-func (a *assembly) add(payload []byte, limit int) {
-	if room := limit - len(a.encoded); len(payload) > room {
-		payload, a.delivery = payload[:room], TooLarge
-	}
-	a.encoded = append(a.encoded, payload...)
 }

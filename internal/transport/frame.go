@@ -83,9 +83,9 @@ type linkKey struct {
 	handle  uint32
 }
 
-// deleteChannel deletes the entries of a session.
-func deleteChannel[V *assembly | *Link](m map[linkKey]V, channel uint16) {
-	maps.DeleteFunc(m, func(key linkKey, _ V) bool { return key.channel == channel })
+// deleteChannel deletes the links of a session.
+func deleteChannel(m map[linkKey]*Link, channel uint16) {
+	maps.DeleteFunc(m, func(key linkKey, _ *Link) bool { return key.channel == channel })
 }
 
 // A frame is a parsed frame, which aliases its bytes. A getter that meets a wrong type sets err.

@@ -109,7 +109,7 @@ func (c *Conn) detached(f *frame) {
 		l.seal()
 	}
 	delete(c.in.links, key)
-	delete(c.in.incomplete, key)
+	c.in.forget(key)
 	f.setFlag(detachClosed, true)
 }
 

@@ -19,7 +19,7 @@ type reader struct {
 	incomplete           map[linkKey]*assembly
 	links                map[linkKey]*Link   // by the peer's channel and handle
 	sessions             map[uint16]*session // by the peer's channel
-	spare                []byte              // of the last assembly, for the next
+	spare                piecePool
 	frame                frame
 	head, payload        []byte // of the current frame, not yet read
 	space                []byte // of head
@@ -44,6 +44,7 @@ func (c *Conn) Read(b []byte) (n int, err error) {
 		}
 	}
 	if n == 0 && r.err != nil {
+		r.incomplete, r.spare = nil, nil // a Client keeps a lost connection until it has the next
 		return 0, c.fail(r.err)
 	}
 	return n, nil

@@ -67,7 +67,11 @@ func (c *Conn) ended(channel uint16) {
 	}
 	delete(c.in.sessions, channel)
 	deleteChannel(c.in.links, channel)
-	deleteChannel(c.in.incomplete, channel)
+	for key := range c.in.incomplete {
+		if key.channel == channel {
+			c.in.forget(key)
+		}
+	}
 	maps.DeleteFunc(c.parcels, func(_ uint64, p parcel) bool { return p.channel == channel })
 }
 
