@@ -5,8 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -162,5 +167,31 @@ func TestMemoryGrowsLinearly(t *testing.T) {
 	small, large := scaledOperations(t, n), scaledOperations(t, 10*n)
 	for name := range small {
 		assert.Less(t, allocated(name, large[name]), 30*allocated(name, small[name])+64<<10, name)
+	}
+}
+
+// A program that uses only the mapping starts with a few errors and one small table of ours.
+func TestMappingStartsLight(t *testing.T) {
+	const program = "./testdata/light"
+	packages, err := exec.Command("go", "list", "-buildvcs=false", "-deps", program).CombinedOutput()
+	require.NoError(t, err, "%s", packages)
+	require.NotContains(t, strings.Fields(string(packages)), "regexp")
+
+	path := filepath.Join(t.TempDir(), "light.exe")
+	out, err := exec.Command("go", "build", "-buildvcs=false", "-o", path, program).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	cmd := exec.Command(path)
+	cmd.Env = append(os.Environ(), "GODEBUG=inittrace=1")
+	trace, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s", trace)
+	inits := regexp.MustCompile(`(?m)^init (\S+) .* (\d+) bytes,`).FindAllStringSubmatch(string(trace), -1)
+	require.NotEmpty(t, inits, "%s", trace)
+	for _, match := range inits {
+		switch name, bytes := match[1], must(strconv.Atoi(match[2])); {
+		case strings.HasSuffix(name, "/amqpjms"):
+			assert.Less(t, bytes, 8<<10, "bytes that %s allocates at start", name)
+		case strings.Contains(name, "/amqpjms/"):
+			assert.Zero(t, bytes, "bytes that %s allocates at start", name)
+		}
 	}
 }
