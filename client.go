@@ -65,8 +65,7 @@ type Client struct {
 	dialer   dialer
 	options  *ClientOptions // with their defaults
 	log      *slog.Logger
-	requests sync.Map  // has a key for each ID that a Request waits for
-	buffers  sync.Pool // of *[]byte, for encoding
+	requests sync.Map // has a key for each ID that a Request waits for
 	sends    sendCounts
 
 	// Close first ends consuming and then, when the handlers have finished, life.
@@ -99,7 +98,6 @@ func Dial(ctx context.Context, url string, o *ClientOptions) (*Client, error) {
 
 func dial(ctx context.Context, url string, o *ClientOptions, newConn connFactory) (*Client, error) {
 	c := &Client{dialer: dialer{newConn: newConn}, replaced: make(chan struct{}), subscriptions: map[subscriptionKey]*subscription{}}
-	c.buffers.New = func() any { return new([]byte) }
 	if err := c.dialer.configure(url, *cmp.Or(o, &ClientOptions{})); err != nil {
 		return nil, err
 	}

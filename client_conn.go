@@ -68,9 +68,10 @@ type connection struct {
 	oldSessions, oldSubscriptions throttle.Cooldown
 	requesters                    throttle.Breaker[Destination] // by their temporary destinations
 
-	mu      sync.Mutex // guards the fields below, and users and used of the senders
+	mu      sync.Mutex // guards the fields below, and users, used and buffer of the senders
 	senders map[senderKey]*sender
 	uses    uint64
+	memory  sendMemory
 	closed  bool
 }
 
@@ -84,6 +85,7 @@ func (k *connection) lossError() error { return cmp.Or(k.amqp.Err(), error(&amqp
 func (k *connection) close() {
 	k.mu.Lock()
 	k.closed = true
+	k.memory.reset()
 	k.trim()
 	k.mu.Unlock()
 	ctx, cancel := context.WithTimeout(k.ctx, finishLimit)

@@ -37,6 +37,7 @@ func (c *Client) Forward(ctx context.Context, to Destination, v View) error {
 //  1. onConnection waits for a connection, and the encoder checks and encodes the message for its peer
 //     (client_encode.go).
 //  2. The connection's cache has a sender for the destination, or attaches one (client_sender.go).
+//     Later it retires an idle sender that keeps a large buffer (client_memory.go).
 //  3. The message waits for its turn on that sender, and for the peer to have room (client_transfer.go).
 //  4. The sender hands it over to go-amqp. Until here it is kept, and if the link or the connection has
 //     ended, it starts again at step 1. From here on it is never repeated.
@@ -47,13 +48,13 @@ func (c *Client) Forward(ctx context.Context, to Destination, v View) error {
 // call of go-amqp, which would harm the link.
 func (c *Client) send(ctx context.Context, to Destination, encode encoder) verdict {
 	return c.onConnection(ctx, to, func(k *connection) verdict {
-		buffer := c.buffers.Get().(*[]byte)
+		var buffer []byte
 		var v verdict
-		if *buffer, v.cause = encode(k, (*buffer)[:0]); v.cause == nil {
-			v = k.transfer(ctx, to, *buffer)
+		if buffer, v.cause = encode(k, k.takeBuffer()); v.cause == nil {
+			v = k.transfer(ctx, to, buffer)
 		}
-		if v.fate != fateUnknown && cap(*buffer) <= 4<<20 { // or else go-amqp may still read it
-			c.buffers.Put(buffer)
+		if v.fate != fateUnknown { // or else go-amqp may still read it
+			k.returnBuffer(buffer)
 		}
 		return v
 	})

@@ -17,11 +17,12 @@ type senderKey struct {
 // A sender is the cached link of a connection to a destination.
 type sender struct {
 	senderKey
-	conn  *connection
-	gate  sendGate
-	close func()
-	users int
-	used  uint64 // when, by connection.uses
+	conn   *connection
+	gate   sendGate
+	close  func()
+	users  int
+	used   uint64 // when, by connection.uses
+	buffer linkBuffer
 
 	attaching chan struct{} // closed when the session has begun
 
@@ -65,8 +66,13 @@ func (k *connection) releaseSender(s *sender) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	s.users--
-	if k.senders[s.senderKey] == s && s.isWorn() {
-		delete(k.senders, s.senderKey)
+	if k.senders[s.senderKey] == s && s.isAttached() {
+		if s.link.Worn() {
+			delete(k.senders, s.senderKey)
+		}
+		s.measureBuffer()
+		k.retireIfIdle(s)
+		k.sweepLater()
 	}
 	if s.users == 0 && k.senders[s.senderKey] != s {
 		s.close()
@@ -74,19 +80,17 @@ func (k *connection) releaseSender(s *sender) {
 	k.trim()
 }
 
-func (s *sender) isWorn() bool {
-	select {
-	case <-s.ready:
-		return s.err == nil && s.link.Worn()
-	default:
-		return false
-	}
-}
+func (s *sender) isAttached() bool { return isDone(s.ready) && s.err == nil }
 
 // dropSender forgets a sender whose link has failed.
 func (k *connection) dropSender(s *sender) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	k.closeSender(s)
+}
+
+// closeSender takes a sender out of the cache, and ends its session. k.mu is held.
+func (k *connection) closeSender(s *sender) {
 	if k.senders[s.senderKey] == s {
 		delete(k.senders, s.senderKey)
 	}
@@ -113,8 +117,7 @@ func (k *connection) closeIdleSender() bool {
 	if oldest == nil {
 		return false
 	}
-	delete(k.senders, oldest.senderKey)
-	oldest.close()
+	k.closeSender(oldest)
 	return true
 }
 

@@ -16,6 +16,9 @@ const (
 	// MinFrame is the smallest max-frame-size [amqp 2.7.1].
 	MinFrame = 512
 
+	// maxSentFrame bounds the frames that go-amqp writes, unless the Conn itself takes larger ones.
+	maxSentFrame = 256 << 10
+
 	// closeLimit is how long Close waits to flush, and for the peer's close.
 	closeLimit = time.Second
 )

@@ -28,6 +28,8 @@
 //
 // From the peer:
 //   - An extended frame header is removed, as go-amqp cannot skip it.
+//   - A very large max-frame-size is lowered, as go-amqp keeps a buffer of the largest frame that it
+//     has written until the connection ends.
 //   - An attach loses its max-message-size, against which go-amqp would count the envelope.
 //   - The sender settle mode mixed becomes the mode that a receiver asked for, as go-amqp would close the
 //     link. See [Link.Mixed].

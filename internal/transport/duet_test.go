@@ -58,7 +58,10 @@ func list(descriptor byte, fields ...string) string {
 	return fmt.Sprintf("0053%02xc0%02x%02x%s", descriptor, 1+len(items)/2, len(fields), items)
 }
 
-func withDuet(t *testing.T, wrap bool, play func(*duet)) {
+func withDuet(t *testing.T, wrap bool, play func(*duet)) { withFrames(t, wrap, MinFrame, play) }
+
+// withFrames is like withDuet, for a peer with this max-frame-size.
+func withFrames(t *testing.T, wrap bool, maxFrame uint32, play func(*duet)) {
 	synctest.Test(t, func(t *testing.T) {
 		here, there := net.Pipe()
 		d := &duet{t: t, peer: there}
@@ -75,7 +78,7 @@ func withDuet(t *testing.T, wrap bool, play func(*duet)) {
 		d.call(func() (err error) {
 			d.conn, err = amqp.NewConn(t.Context(), d.socket, &amqp.ConnOptions{MaxFrameSize: 1024 + Overhead, IdleTimeout: -1, WriteTimeout: -1})
 			return err
-		}, list(performOpen, linkName, null, u(MinFrame), null, u(3_600_000)))
+		}, list(performOpen, linkName, null, u(maxFrame), null, u(3_600_000)))
 		d.call(func() (err error) {
 			d.session, err = d.conn.NewSession(t.Context(), nil)
 			return err

@@ -55,6 +55,13 @@ func (c *Conn) Blocked() (longest time.Duration) {
 	return longest
 }
 
+// HoldsBack reports whether transfers wait for the window of the link's session.
+func (l *Link) HoldsBack() bool {
+	l.conn.mu.Lock()
+	defer l.conn.mu.Unlock()
+	return len(l.session.held) > 0
+}
+
 // admit counts a transfer, and reports whether it goes out now. Conn.mu is held.
 func (l *Link) admit(f *frame, first bool) bool {
 	s := l.session

@@ -81,3 +81,19 @@ func TestPreSettles(t *testing.T) {
 		})
 	}
 }
+
+func TestLinkShowsWhatItKeeps(t *testing.T) {
+	withDuet(t, true, func(d *duet) {
+		s := d.sender()
+		l := d.wrapped.Link("n")
+		d.flow(0, 1, u(0), u(10))
+		d.send(s, 2000)
+		require.True(t, l.HoldsBack())
+		d.flow(1, 100, u(0), u(10))
+		require.False(t, l.HoldsBack())
+
+		d.send(s, 1)
+		require.Equal(t, 2000, l.TakeLargest())
+		require.Zero(t, l.TakeLargest())
+	})
+}

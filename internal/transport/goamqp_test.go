@@ -173,6 +173,16 @@ func TestGoAMQP(t *testing.T) {
 	}
 }
 
+// Plain go-amqp puts a whole message into one frame if the peer allows it, and keeps the buffer for that.
+func TestGoAMQPFrameSize(t *testing.T) {
+	for wrap, want := range map[bool]int{true: 4, false: 1} {
+		withFrames(t, wrap, math.MaxUint32, func(d *duet) {
+			d.send(d.sender(), 1_000_000)
+			require.Equal(t, want, len(d.heard(performTransfer)), "frames, on a Conn: %v", wrap)
+		})
+	}
+}
+
 // Plain go-amqp does not survive these scripts, so it runs them in another process.
 func TestGoAMQPFatally(t *testing.T) {
 	const variable = "TRANSPORT_TEST_PLAIN"

@@ -35,6 +35,7 @@ type Link struct {
 	credit     allowance // of a sender
 	waiting    time.Time // since when the caller of AwaitRoom has waited, or zero
 	midway     bool      // go-amqp has written only a part of a sender's message
+	largest    uint32    // see TakeLargest
 	unsettled  ledger
 	tracked    bool   // see MarkTracked; in mode second, go-amqp always does that
 	skipped    uint32 // by how much the peer has advanced a receiver's delivery-count
@@ -175,6 +176,22 @@ func (l *Link) MaxMessage() uint64 {
 
 // Deliveries returns the number of messages of which any part may reach the peer.
 func (l *Link) Deliveries() uint64 { return l.deliveries.Load() }
+
+// noteSize notes the size of a message that go-amqp has begun to write. l may be nil. Conn.mu is held.
+func (l *Link) noteSize(size uint32) {
+	if l != nil {
+		l.largest = max(l.largest, size)
+	}
+}
+
+// TakeLargest returns the size of the largest message that go-amqp has begun to write since the last call.
+func (l *Link) TakeLargest() int {
+	l.conn.mu.Lock()
+	defer l.conn.mu.Unlock()
+	size := l.largest
+	l.largest = 0
+	return int(size)
+}
 
 // AwaitDelivery waits until go-amqp has written the whole of a message, which it may do after its call
 // has returned, or until the link is sealed. before is the result of Deliveries from before that call.

@@ -12,11 +12,10 @@ func (c *Conn) outgoing(f *frame) bool {
 	switch f.code {
 	case performTransfer:
 		c.moved.Add(uint64(len(f.payload)))
-		first := f.has(transferID)
+		l, first := c.links[f.link(transferHandle)], f.has(transferID)
 		if first {
-			f.cutEnvelope()
+			l.noteSize(f.cutEnvelope())
 		}
-		l := c.links[f.link(transferHandle)]
 		return l == nil || l.admit(f, l.enlistTransfer(f, first))
 	case performDisposition:
 		c.restoreLastID(f)
@@ -87,15 +86,17 @@ func appendSymbols(b []byte, symbols ...string) []byte {
 	return wire.End(b, start, wire.Array, len(symbols))
 }
 
-// cutEnvelope removes the start of the data section from the first frame of a delivery.
-func (f *frame) cutEnvelope() {
+// cutEnvelope removes the start of the data section from the first frame of a delivery, and returns the
+// size of the whole message.
+func (f *frame) cutEnvelope() uint32 {
 	r := wire.NewReader(f.payload)
 	if code, _ := r.Descriptor(); code == sectionData && r.Next() == wire.Binary {
 		var head wire.Head
 		if n, done, _ := head.Read(r.Remaining()); done {
 			f.payload = r.Remaining()[n:]
-			return
+			return head.Size
 		}
 	}
 	f.err = errors.New("the message does not start with a data section")
+	return 0
 }

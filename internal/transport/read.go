@@ -143,6 +143,9 @@ func (c *Conn) watch(f *frame) {
 	if c.peer.MaxFrame = cmp.Or(f.number(openMaxFrame, 0), math.MaxUint32); c.peer.MaxFrame < MinFrame { // Broker-J sends 0 before it refuses a connection
 		f.err = fmt.Errorf("max-frame-size %d, want at least %d", c.peer.MaxFrame, MinFrame)
 	}
+	if limit := uint32(max(c.in.maxFrame, maxSentFrame)); c.peer.MaxFrame > limit {
+		f.setNumber(openMaxFrame, limit)
+	}
 	if f.has(openOffered) {
 		r := wire.NewReader(f.fields[openOffered])
 		c.peer.Capabilities = r.Symbols()
