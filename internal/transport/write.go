@@ -59,6 +59,9 @@ func (c *Conn) queueFrames(b []byte) (rest []byte, _ error) {
 			if f.err != nil {
 				return nil, f.err
 			}
+			if size >= gatherLimit/8 && cap(c.out) < gatherLimit { // in one step, as more will follow
+				c.out = slices.Grow(c.out, gatherLimit+int(size))
+			}
 			if b = b[size:]; send {
 				c.out = append(f.appendHead(c.out, nil), f.payload...)
 			}
@@ -81,6 +84,9 @@ func (c *Conn) flush() {
 		c.drained.Broadcast()
 		if err := c.writeBatch(batch, timeout); err != nil {
 			_ = c.fail(err)
+		}
+		if cap(batch) > 4*max(gatherLimit, c.in.maxFrame) { // by held frames, which ignore gatherLimit
+			batch = nil
 		}
 	}
 	c.mu.Lock()

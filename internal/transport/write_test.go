@@ -62,3 +62,17 @@ func TestAwaitDelivery(t *testing.T) {
 		})
 	}
 }
+
+func TestWriteKeepsNoLargeBuffer(t *testing.T) {
+	withFrames(t, true, 128<<10, func(d *duet) {
+		s := d.sender()
+		d.flow(0, 0, u(0), u(10))
+		d.send(s, 5<<20)
+		d.flow(0, 100, u(0), u(10)) // all its frames go out at once
+		require.Greater(t, len(d.heard(performTransfer)), 40)
+		for range 2 { // the Conn has two buffers, which take turns
+			d.send(s, 1)
+			require.LessOrEqual(t, cap(d.wrapped.out), 1<<20)
+		}
+	})
+}
