@@ -56,6 +56,7 @@ func BenchmarkClient(b *testing.B) {
 		t.compare("consume, "+size, k.consuming(w, ours.consume, plain.consume, jms(url, "consume"))...)
 	}
 	compare("256 B", small)
+	t.compare("consume with Settled, 256 B", k.consuming(small, ours.consumeSettled, plain.consume, jms(url, "consume"))...)
 	compare("1 MiB", large)
 
 	requests, responder := traffic{amqpjms.Queue.Named("requests"), settings.Scaled(1500), 256, 1}, dialSide(b, url)
@@ -157,11 +158,17 @@ func (c clientSide) request(b *testing.B, w traffic) cost {
 	})
 }
 
-func (c clientSide) consume(b *testing.B, w traffic) (total cost) {
+func (c clientSide) consume(b *testing.B, w traffic) cost { return c.consumeWith(b, w, nil) }
+
+func (c clientSide) consumeSettled(b *testing.B, w traffic) cost {
+	return c.consumeWith(b, w, &amqpjms.ConsumeOptions{Settled: func(amqpjms.View, error) {}})
+}
+
+func (c clientSide) consumeWith(b *testing.B, w traffic, o *amqpjms.ConsumeOptions) (total cost) {
 	ctx, cancel := context.WithCancel(b.Context())
 	defer cancel()
 	stop := stopwatch(b, w.count)
-	require.NoError(b, c.Consume(ctx, amqpjms.Consumer{Destination: w.queue}, nil, func(_ context.Context, v amqpjms.View) error {
+	require.NoError(b, c.Consume(ctx, amqpjms.Consumer{Destination: w.queue}, o, func(_ context.Context, v amqpjms.View) error {
 		assert.NoError(b, w.read(v))
 		if w.count--; w.count == 0 {
 			total = stop()
