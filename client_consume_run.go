@@ -81,6 +81,7 @@ func (s *consumption) run(ctx context.Context, link workSource, h handler) (done
 	if errors.Is(err, ErrGraceOverrun) && ctx.Err() == nil { // a new link would let others overtake them
 		s.workers.Logger.WarnContext(ctx, "amqpjms: waiting for handlers before attaching again", "error", err)
 		await(ctx, &r.handlers)
+		await(ctx, &r.lastReports)
 	}
 	s.stream.ended(err)
 	cause := context.Cause(ctx)
@@ -229,6 +230,6 @@ func (s *consumption) stalled() {
 	if last != nil && now.Sub(*last) < time.Minute || !s.lastStall.CompareAndSwap(last, &now) {
 		return
 	}
-	s.workers.Logger.Warn("amqpjms: consumer stalled, as all held messages wait for a retry or their group: raise ConsumeOptions.Held, or set ConsumeOptions.Attempts",
+	s.workers.Logger.Warn("amqpjms: consumer stalled, as all held messages wait for a retry or their group: raise ConsumeOptions.Held, or set ConsumeOptions.Attempts, or for ErrRedeliver a delivery limit at the broker",
 		"source", s.workers.Consumer.Destination.brief(), "held", s.monitor.status().Held)
 }

@@ -45,7 +45,7 @@ func (h *commitHistory) attached() {
 	if h.attach++; h.messages == nil {
 		h.messages = map[uint64]refusedCommit{}
 	}
-	if !h.refused || len(h.attempts) > maxHistory {
+	if !h.refused {
 		h.attempts = map[uint64]pastAttempts{}
 	}
 	h.refused = false
@@ -55,6 +55,9 @@ func (h *commitHistory) attached() {
 func (h *commitHistory) attempted(w *work) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if len(h.attempts) > maxHistory {
+		clear(h.attempts)
+	}
 	h.attempts[w.sum] = pastAttempts{w.retries + 1, h.attach}
 }
 
@@ -72,7 +75,7 @@ func (h *commitHistory) recall(w *work) {
 	if r.err == nil || w.err != nil || r.attach == h.attach || mayBeCommitted && w.mayBeNew() {
 		return
 	}
-	w.retries, w.uncommitted, r.attach = r.retries, r.err, h.attach
+	w.retries, w.uncommitted, r.attach = max(r.retries, w.retries-1), r.err, h.attach // in place of a later failure
 	h.messages[w.sum] = r
 }
 

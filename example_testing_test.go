@@ -44,7 +44,9 @@ func TestShopMailsAReminder(t *testing.T) {
 		go runShop(t.Context(), client) // the service under test
 
 		orders := amqpjms.Producer{Destination: amqpjms.Queue.Named("orders")}
-		if _, err := client.Request(t.Context(), orders, amqpjms.NewText("3 apples")); err != nil {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if _, err := client.Request(ctx, orders, amqpjms.NewText("3 apples")); err != nil {
 			t.Fatal(err)
 		}
 		broker.Cut()          // the Client reconnects

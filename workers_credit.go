@@ -35,7 +35,7 @@ type workFlow struct {
 	held, bytes                          int               // received and not settled
 	credit                               int               // unused credit of the link
 	handling, committing, failing, paced int               // of the held messages; failing ones have failed more than once
-	progressed                           time.Time         // when a message was last settled, or none was held
+	progressed                           time.Time         // when a message was last settled and not handed back, or none was held or expected
 	setbacks                             int               // messages that have begun to fail since then
 	taken                                uint32            // messages so far
 	flowed                               time.Time         // when credit was last issued or used
@@ -88,7 +88,7 @@ func (r *workRun) triesSuspect() bool {
 
 // arrived counts a received message. r.mu is held.
 func (r *workRun) arrived(w *work) {
-	if r.flowed = w.arrived; r.held == 0 {
+	if r.flowed = w.arrived; r.held == 0 && len(r.absent) == 0 {
 		r.progressed = w.arrived
 	}
 	w.index = r.taken
@@ -132,6 +132,7 @@ func (r *workRun) settled(works []*work, err error) {
 		r.lose(err)
 		return
 	}
+	now := time.Now()
 	for _, w := range works {
 		r.held, r.bytes = r.held-1, r.bytes-w.size
 		if r.empty != nil {
@@ -140,11 +141,12 @@ func (r *workRun) settled(works []*work, err error) {
 		if w.pauses > 1 {
 			r.failing--
 		}
-		if w.paced {
-			r.paced--
+		if w.decision != handBack() {
+			r.progressed, r.setbacks = now, 0
 		}
 		switch {
-		case w.paced && w.isRepeat(): // it was counted when it first returned
+		case w.paced: // it is handed back, or was counted when it first returned
+			r.paced--
 		case w.decision.step != stepSettle:
 		case w.err == nil:
 			r.tally.handled.Add(1)
@@ -152,7 +154,7 @@ func (r *workRun) settled(works []*work, err error) {
 			r.tally.givenUp.Add(1)
 		}
 	}
-	if r.progressed, r.setbacks = time.Now(), 0; r.tally.left() <= 0 {
+	if r.tally.left() <= 0 {
 		r.finish(errWorkDone)
 	}
 }

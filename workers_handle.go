@@ -116,7 +116,7 @@ func (r *workRun) handled(j *job, d decision, err error) *job {
 		return r.conclude(j)
 	}
 	j.part = j.part[:1] // the messages of a batch return one by one, each at its own pace
-	if first.returns > 0 && !first.paced {
+	if again := first.isRepeat() || first.returns > 0 && d == handBack(); again && !first.paced {
 		return r.pause(j, r.pace(first))
 	}
 	return r.giveBack(j)
@@ -169,8 +169,11 @@ func (r *workRun) pause(j *job, wait time.Duration) *job {
 		return nil
 	}
 	r.paused[j] = r.after(wait, func() {
-		delete(r.paused, j)
-		r.queue.resume(j)
+		if delete(r.paused, j); j.by == nil {
+			r.giveBackAlone(j.works[0])
+		} else {
+			r.queue.resume(j)
+		}
 	})
 	return r.proceed()
 }

@@ -52,33 +52,27 @@ func (r *workRun) reportAsHandler(works []*work) {
 	r.queue.free++
 }
 
-// reportAfterLoss reports the result of a handler that has outlived its link, if the messages need no
-// outcome. r.mu is not held.
-func (r *workRun) reportAfterLoss(part []*work, err error) {
-	if r.listener == nil || !r.Consumer.Browse && !r.policy.preSettled() {
+// reportAfterLoss reports the messages of a lost link that a handler has seen, if they need no outcome and
+// no commit. r.mu is not held.
+func (r *workRun) reportAfterLoss(works []*work, err error) {
+	if r.listener == nil || r.tx != nil || !r.Consumer.Browse && !r.policy.preSettled() {
 		return
 	}
-	for _, w := range part {
+	for _, w := range works {
 		if w.tried {
 			r.tell(w, cmp.Or(w.err, err))
 		}
 	}
 }
 
-// reportRest reports the messages that were settled as the run ended, unless ctx ends first.
-func (r *workRun) reportRest(ctx context.Context, rest []*work) error {
-	if r.listener == nil || !slices.ContainsFunc(rest, func(w *work) bool { return w.decision.final() }) {
+// reportLast makes the last reports of a run, and waits for them until ctx ends.
+func (r *workRun) reportLast(ctx context.Context, rest []*work, report func()) error {
+	if r.listener == nil || !slices.ContainsFunc(rest, func(w *work) bool { return w.tried || w.decision.final() }) {
 		return nil
 	}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		r.report(rest)
-	}()
-	select {
-	case <-done:
-		return nil
-	case <-ctx.Done():
+	r.lastReports.Go(report)
+	if !await(ctx, &r.lastReports) {
 		return ErrGraceOverrun.mark(fmt.Errorf("amqpjms: workers: ConsumeOptions.Settled is not done after the grace of %v", r.Grace))
 	}
+	return nil
 }

@@ -21,13 +21,17 @@ const (
 
 // pace returns how long to hold a message before it returns to the broker. If its group goes on without
 // it, a step is at least as long as its last attempt, or a few such messages would keep a slow handler
-// from all others.
+// from all others. One that is handed back never waits long, as another consumer may be ready for it.
 func (r *workRun) pace(w *work) time.Duration {
 	step := paceStep
 	if r.givesUp {
 		step = max(step, w.took)
 	}
-	return step * min(time.Duration(w.returns), paceLimit/paceStep)
+	wait := step * min(time.Duration(w.returns), paceLimit/paceStep)
+	if w.decision == handBack() {
+		return min(wait, paceLimit)
+	}
+	return wait
 }
 
 // isRepeat reports whether a message has come back although the run was done with it.
@@ -74,6 +78,21 @@ func (r *workRun) giveBack(j *job) *job {
 		r.queue.remove(j, 1)
 	}
 	return r.proceed()
+}
+
+// giveBackAlone is giveBack for a message that has left the queue to be paced. It needs no handler. r.mu
+// is held.
+func (r *workRun) giveBackAlone(w *work) {
+	r.expect(w, nil)
+	r.spawn(func() {
+		returning := []*work{w}
+		err := r.settle(r.working, returning)
+		r.mu.Lock()
+		defer r.unlock()
+		r.reportUnlocked(returning) // while it counts as held, so that a slow listener slows the run
+		r.settled(returning, err)
+		r.start()
+	})
 }
 
 // expect notes that w is about to return to the broker. r.mu is held.

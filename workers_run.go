@@ -94,6 +94,7 @@ type workRun struct {
 	cancelHandlers func()
 	stopReceiving  func() // ends the receiving goroutine, and takes what has arrived
 	handlers       sync.WaitGroup
+	lastReports    sync.WaitGroup
 
 	mu sync.Mutex // guards the fields below
 	workFlow

@@ -82,12 +82,15 @@ func (r *workRun) releaseRest(ctx context.Context) error {
 	}
 	end, lost, rest := r.end, r.lost, r.queue.rest()
 	r.unlock()
-	if lost {
-		return end
-	}
 	ctx, cancel := r.withGrace(ctx)
 	defer cancel()
-	if err := errors.Join(r.settle(ctx, rest), r.reportRest(ctx, rest)); err != nil {
+	var err error
+	if lost {
+		err = r.reportLast(ctx, rest, func() { r.reportAfterLoss(rest, escaped(end)) })
+	} else {
+		err = errors.Join(r.settle(ctx, rest), r.reportLast(ctx, rest, func() { r.report(rest) }))
+	}
+	if err != nil {
 		return errors.Join(end, err)
 	}
 	return end
@@ -101,8 +104,8 @@ func (r *workRun) withGrace(ctx context.Context) (context.Context, func()) {
 	return context.WithTimeout(ctx, r.Grace)
 }
 
-// await waits for wg or the end of ctx.
-func await(ctx context.Context, wg *sync.WaitGroup) {
+// await waits for wg or the end of ctx, and reports whether wg is done.
+func await(ctx context.Context, wg *sync.WaitGroup) bool {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -112,6 +115,7 @@ func await(ctx context.Context, wg *sync.WaitGroup) {
 	case <-done:
 	case <-ctx.Done():
 	}
+	return isDone(done)
 }
 
 func isDone(done <-chan struct{}) bool {

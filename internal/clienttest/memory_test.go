@@ -108,7 +108,7 @@ func TestIdleClientKeepsNoLargeBuffer(t *testing.T) {
 			return err
 		},
 		"dead letter": func(g *rig) error {
-			g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Attempts: 1, DeadLetter: amqpjms.Queue.Named("out")}, func(context.Context, amqpjms.View) error { return errors.New("no") })
+			g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Attempts: 2, DeadLetter: amqpjms.Queue.Named("out")}, func(context.Context, amqpjms.View) error { return errors.New("no") })
 			return g.sendSize("q", size)
 		},
 		"ConsumeBatches": func(g *rig) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -132,5 +133,96 @@ func TestRedeliverIsAPlainErrorWhereNothingComesBack(t *testing.T) {
 		require.Equal(t, row.calls, calls)
 		require.Contains(t, g.logs.String(), "given up")
 		require.NotContains(t, g.logs.String(), "message handed back")
+	})
+}
+
+func TestRedeliverHoldsAMessageForTenSecondsAtMost(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", "1")
+		var failed time.Time
+		var held []time.Duration
+		o := &amqpjms.ConsumeOptions{Settled: func(amqpjms.View, error) { held = append(held, time.Since(failed)) }}
+		require.NoError(t, g.Consume(g.within(20*time.Minute), fromQueue("q"), o, func(context.Context, amqpjms.View) error {
+			time.Sleep(20 * time.Second)
+			failed = time.Now()
+			return amqpjms.ErrRedeliver
+		}))
+		require.LessOrEqual(t, slices.Max(held), 10*time.Second, "%v", held)
+	})
+}
+
+func TestRedeliverNeedsNoFreeHandler(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Redeliver = counted
+		g.dial()
+		g.publish("q", "sick")
+		var r reports
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Settled: r.settled}, func(_ context.Context, v amqpjms.View) error {
+			if textIn(v) == "sick" {
+				return amqpjms.ErrRedeliver
+			}
+			time.Sleep(10 * time.Minute)
+			return nil
+		})
+		g.publish("q", "slow") // while the second delivery is held for 25 ms
+		time.Sleep(9 * time.Minute)
+		got := r.all()
+		time.Sleep(2 * time.Minute)
+		require.Len(t, got, 2)
+	})
+}
+
+func TestRedeliverWaitsForNoOtherBatch(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Redeliver = counted
+		g.dial()
+		g.publish("q", "1", "2")
+		var r reports
+		inBackground(func() error {
+			o := &amqpjms.ConsumeOptions{Batch: 2, Held: 10, BatchWait: time.Second, Settled: r.settled}
+			return g.ConsumeBatches(g.within(time.Hour), fromQueue("q"), o, func(_ context.Context, batch []amqpjms.View) error {
+				if textIn(batch[0]) == "failing" {
+					return errors.New("has failed")
+				}
+				return amqpjms.ErrRedeliver
+			})
+		})
+		g.publish("q", "failing") // while the second deliveries are held for 25 ms
+		time.Sleep(10 * time.Minute)
+		n := map[string]int{}
+		for _, line := range r.all() {
+			n[line[:1]]++
+		}
+		require.Greater(t, min(n["1"], n["2"]), 1, "%v", n)
+	})
+}
+
+func TestLimitCountsAMessageThatIsGivenUpAfterRedeliver(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Product, g.broker.RequeuesRejected, g.broker.Redeliver = brokerJProduct, true, counted
+		g.dial()
+		g.publish("q", "1", "2")
+		var r reports
+		require.NoError(t, <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 1, Settled: r.settled}, func(_ context.Context, v amqpjms.View) error {
+			switch {
+			case textIn(v) == "2":
+				return nil
+			case v.DeliveryCount() == 1:
+				return amqpjms.ErrRedeliver
+			}
+			return amqpjms.Permanent(errors.New("is bad"))
+		}))
+		require.Equal(t, []string{"1: amqpjms: handed back to the broker", "1: is bad"}, r.all())
+	})
+}
+
+func TestStatusShowsThatHandedBackMessagesFillTheWindow(t *testing.T) {
+	withRigs(t, map[string]int{"Held 1": 1, "Held 4": 4}, func(t *testing.T, g *rig, held int) {
+		g.dial()
+		g.publish("q", append(slices.Repeat([]string{"sick"}, held), "never reached")...)
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Held: held}, handingBack(2)) // this broker counts no deliveries
+		time.Sleep(time.Minute)
+		require.ErrorContains(t, g.consumer().Err, "stalled")
 	})
 }

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"math"
+	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -170,5 +172,50 @@ func TestClientCountsSends(t *testing.T) {
 		requireFate(t, g.sendText("q", ""), amqpjms.ErrOutcomeUnknown)
 		s := g.Status()
 		require.Equal(t, []int64{3, 2, 1}, []int64{s.Sent, s.NotSent, s.Unknown})
+	})
+}
+
+func TestStatusIsNotBlockedAfterALoss(t *testing.T) {
+	withRigs(t, map[string]func(*amqptest.Broker, string){"credit": (*amqptest.Broker).TakeCredit, "window": (*amqptest.Broker).TakeWindow},
+		func(t *testing.T, g *rig, take func(*amqptest.Broker, string)) {
+			g.dial()
+			require.NoError(t, g.sendText("q", "1"))
+			take(g.broker, "q")
+			time.Sleep(time.Second)
+			done := inBackground(func() error { return g.sendText("q", "2") })
+			time.Sleep(time.Second)
+			require.Equal(t, time.Second, g.Status().Blocked)
+			g.crash()
+			time.Sleep(10 * time.Second)
+			blocked := g.Status().Blocked
+			<-done
+			require.Zero(t, blocked)
+		})
+}
+
+func TestStatusIsNotBlockedByAStalledSocket(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		held, resumed := new(atomic.Bool), make(chan struct{})
+		g.answer("q", amqptest.Answer{Blocked: true})
+		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
+			return heldConn{g.broker.Dial(), held, resumed}, nil
+		}
+		g.dial()
+		first := inBackground(func() error { return g.sendText("q", "1") })
+		g.broker.Unblock("q")
+		require.NoError(t, <-first)
+		held.Store(true)
+		for range 40 {
+			inBackground(func() error { return g.sendText("q", strings.Repeat("x", 30<<10)) })
+		}
+		time.Sleep(20 * time.Second)
+		require.Zero(t, g.Status().Blocked)
+		g.broker.TakeCredit("q")
+		synctest.Wait()
+		close(resumed)
+		time.Sleep(time.Second)
+		blocked := g.Status().Blocked
+		time.Sleep(time.Minute)
+		require.LessOrEqual(t, blocked, time.Second)
 	})
 }

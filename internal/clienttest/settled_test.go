@@ -284,3 +284,71 @@ func TestASlowSettledSlowsTheConsumer(t *testing.T) {
 		require.EqualValues(t, 100, calls.Load())
 	})
 }
+
+func TestSettledIsNotCalledForAPreSettledMessageThatMissesItsCommit(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.answer("q", amqptest.Answer{PreSettles: true})
+		g.dial()
+		g.publish("q", "1")
+		var r reports
+		done := g.consumeTx(amqpjms.ConsumeOptions{Settled: r.settled}, func(ctx context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+			defer time.Sleep(time.Second)
+			return relay(ctx, tx, v)
+		})
+		g.broker.Cut()
+		<-done
+		require.Empty(t, g.queued("out"))
+		require.NotContains(t, r.all(), "1: <nil>")
+	})
+}
+
+func TestSettledReportsAPreSettledMessageThatIsLostBeforeItsRetry(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", "failing")
+		var r reports
+		g.consume(amqpjms.Consumer{Destination: amqpjms.Queue.Named("q"), PreSettled: true}, &amqpjms.ConsumeOptions{Settled: r.settled}, asTextSays)
+		g.broker.Cut()
+		time.Sleep(time.Minute)
+		require.Empty(t, g.queued("q"))
+		require.Equal(t, []string{"failing: EOF"}, r.all())
+	})
+}
+
+func TestAJobWaitsForItsLastSettled(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Redeliver = counted
+		g.dial()
+		g.publish("q", "sick", "good")
+		var running atomic.Int64
+		o := &amqpjms.ConsumeOptions{Limit: 1, Grace: time.Second, Settled: func(v amqpjms.View, _ error) {
+			if running.Add(1); v.DeliveryCount() == 2 {
+				time.Sleep(time.Minute)
+			}
+			running.Add(-1)
+		}}
+		err := <-g.consume(fromQueue("q"), o, func(_ context.Context, v amqpjms.View) error {
+			if textIn(v) == "sick" {
+				return amqpjms.ErrRedeliver
+			}
+			return nil
+		})
+		n := running.Load()
+		time.Sleep(2 * time.Minute)
+		require.True(t, n == 0 || errors.Is(err, amqpjms.ErrGraceOverrun), "running %d, error %v", n, err)
+	})
+}
+
+func TestSettledGetsAMalformedMessage(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.broker.Publish("q", []byte("\x00\x53\x73\xc0\xff"))
+		var r reports
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Settled: func(v amqpjms.View, err error) {
+			_, _ = v.MessageID()
+			_, _ = v.Payload()
+			r.settled(v, err)
+		}}, nil)
+		require.Len(t, r.all(), 1)
+	})
+}

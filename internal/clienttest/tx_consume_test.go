@@ -469,3 +469,35 @@ func TestCloseDuringADeclareDoesNotMeanUnsupported(t *testing.T) {
 		require.Equal(t, []string{"2"}, g.queued("out"))
 	})
 }
+
+// A message that was refused alone then fails in its handler, and another message's refusal ends the run.
+func TestConsumeTxKeepsTheAttemptsThatFollowARefusal(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		var refusals [2]atomic.Bool
+		g.broker.Commit = func(messages [][]byte) []byte {
+			for i, text := range []string{"first", "second"} {
+				if len(messages) > 0 && bytes.HasSuffix(messages[0], []byte(text)) && !refusals[i].Swap(true) {
+					return amqptest.RejectedWith("amqp:transaction:rollback")
+				}
+			}
+			return amqptest.Accepted()
+		}
+		g.dial()
+		g.publish("q", "first")
+		o := deadAfter(10)
+		o.Backoff = func(int) time.Duration { return time.Minute }
+		var failures atomic.Int64
+		g.consumeTx(o, func(ctx context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+			if textIn(v) == "first" && refusals[0].Load() {
+				failures.Add(1)
+				return errors.New("has failed")
+			}
+			return relay(ctx, tx, v)
+		})
+		time.Sleep(7*time.Minute + 30*time.Second)
+		g.publish("q", "second")
+		time.Sleep(30 * time.Minute)
+		require.Len(t, g.stored("dead"), 1)
+		require.InDelta(t, 9, failures.Load(), 1, "one more if the broker redelivers before the run has ended")
+	})
+}

@@ -67,7 +67,8 @@ func isSeparator(r rune) bool { return isBlank(r) || r == ',' || r == ';' || r =
 // split returns the URLs of a list. A separator counts only before a scheme: any other is between
 // hosts, or in a password or virtual host.
 func split(list string) (urls []string) {
-	onlyCommas, semicolons, start := true, false, 0
+	onlyCommas, start := true, 0
+	var closing string // the ; or | after the URL before the last
 	for at := 0; ; at += len("://") {
 		n := strings.Index(list[at:], "://")
 		if n < 0 {
@@ -82,8 +83,8 @@ func split(list string) (urls []string) {
 			continue
 		case strings.HasSuffix(one, ","):
 			one = one[:len(one)-1]
-		case !strings.Contains(one, "?") && (endsWithWord(one) || strings.HasSuffix(one, `\`)):
-			continue // such as "or" or a continued line, which must not become a virtual host
+		case strings.HasSuffix(one, `\`), !strings.Contains(one, "?") && endsWithWord(one):
+			continue // a continued line, or a word such as "or", must not become a password or virtual host
 		case !strings.Contains(one, "?"):
 			one, onlyCommas = strings.TrimRightFunc(one, isSeparator), false
 		case !new(Endpoint).setScheme(scheme):
@@ -94,13 +95,15 @@ func split(list string) (urls []string) {
 			onlyCommas = false
 		}
 		urls, start = append(urls, one), start+len(before)
-		semicolons = strings.HasSuffix(strings.TrimRightFunc(before, isBlank), ";")
+		if closing = strings.TrimFunc(before[len(one):], isBlank); closing != ";" && closing != "|" {
+			closing = ""
+		}
 	}
 	last := list[start:]
 	if !onlyCommas && !strings.Contains(last, "?") {
 		last = strings.TrimRightFunc(last, isSeparator)
-	} else if semicolons {
-		last = strings.TrimSuffix(last, ";") // like the others
+	} else {
+		last = strings.TrimSuffix(last, closing) // like the others
 	}
 	return append(urls, last)
 }

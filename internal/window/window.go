@@ -91,7 +91,7 @@ type Load struct {
 	Held, Bytes int
 	Active      int  // of the held messages, those that do not wait
 	Finished    int  // of the active ones, those that only await their commit
-	Paced       int  // those that are given up but keep coming back, which must not take the place of others
+	Paced       int  // those that keep coming back from the broker, which must not take the place of others
 	Idle        bool // a handler is free, so the others wait for a retry or their group
 }
 
