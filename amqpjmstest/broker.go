@@ -30,15 +30,12 @@ type Broker struct {
 var errClosed = errors.New("amqpjmstest: the Broker is closed")
 
 // NewBroker returns a broker without messages. Call [Broker.Close] when the test ends.
-func NewBroker() *Broker {
-	b := &Broker{
-		connections:   map[*connection]bool{},
-		queues:        map[string]*queue{},
-		topics:        map[string]topic{},
-		subscriptions: map[subscriptionKey]*subscription{},
-	}
-	b.queues[deadLetters] = b.newDeadLetterQueue()
-	return b
+func NewBroker() *Broker { return new(Broker) }
+
+// open prepares the broker for its first connection.
+func (b *Broker) open() {
+	b.connections, b.topics, b.subscriptions = map[*connection]bool{}, map[string]topic{}, map[subscriptionKey]*subscription{}
+	b.queues = map[string]*queue{deadLetters: b.newDeadLetterQueue()}
 }
 
 // Options returns new options that connect a Client to b, whatever its amqp:// URL. Only DialContext
@@ -53,6 +50,9 @@ func (b *Broker) dial(context.Context, string, string) (net.Conn, error) {
 	if b.closed {
 		return nil, errClosed
 	}
+	if b.queues == nil {
+		b.open()
+	}
 	return b.newConnection().socket, nil
 }
 
@@ -65,7 +65,7 @@ func (b *Broker) Messages(queue amqpjms.Destination) []amqpjms.View {
 	b.mu.Lock()
 	defer b.unlock()
 	q := b.queues[nameOf(queue)]
-	if q == nil || !queue.Kind.IsQueue() {
+	if q == nil || queue.Kind.IsTopic() {
 		return nil
 	}
 	var views []amqpjms.View

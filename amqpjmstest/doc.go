@@ -27,8 +27,9 @@
 //
 // Unlike Artemis, it deletes a message that expires, refuses one for a temporary destination that has
 // ended, and adds no annotations to a dead letter. A selector on a queue cannot skip a message of a
-// group to get a later one. The Broker has no wildcards, no addresses of the form a::b, no permissions
-// and no TLS. Its queues are never full.
+// group to get a later one, and a JMSXGroupSeq of -1 does not close a group. Selectors have only the
+// syntax of JMS. Wildcards and addresses of the form a::b are plain names. The Broker has no permissions
+// and no TLS, and its queues are never full.
 //
 // A Client whose ClientOptions.Peer is set refuses what that peer lacks, such as a delay for RabbitMQ.
 // The Broker understands the addresses of each predefined peer, but takes on none of its habits.
@@ -36,10 +37,17 @@
 // # Time
 //
 // Inside [testing/synctest.Test], a delay of an hour passes at once, and so do the Client's pauses
-// before it retries or reconnects. Make the Broker and its Clients inside the bubble, and close the
-// Clients before it ends. The Broker has no goroutine, and an idle connection needs no heartbeats, so
-// a test that waits for a message which never comes fails at once, as a deadlock.
+// before it retries or reconnects. Give each bubble a Broker of its own, make it and its Clients there,
+// and close the Clients before the bubble ends.
+//
+// The Broker has no goroutine, and an idle connection needs no heartbeats. So a test that waits for a
+// message which never comes fails at once, as a deadlock, unless a handler keeps failing. That is retried
+// without end, so give each call that waits a deadline.
 //
 // A Client accepts a message a moment after its handler has returned. So before you look at
-// [Broker.Messages], call [testing/synctest.Wait], or let Consume return.
+// [Broker.Messages], call [testing/synctest.Wait], or let Consume return. Wait does not move the clock:
+// sleep first if the Client waits for a retry, a batch or a reconnect.
+//
+// Outside a bubble, wait for ConsumeOptions.Attached before you publish to a topic, and let Limit or
+// UntilEmpty end Consume before you look at the messages.
 package amqpjmstest
