@@ -9,13 +9,18 @@ import (
 const (
 	sweepEvery     = 3 * time.Second // an unused buffer lasts for at most twice as long
 	maxEncodeSpare = 4 << 20         // bytes of a buffer for encoding that is used again
-	maxLinkSpare   = 2 << 20         // bytes in all the unused buffers of a connection's links
+
+	// Unused links may keep buffers of maxLinkSpare bytes together. While a connection has other sends, one
+	// below smallBuffer stays in any case, or a flow over many destinations would keep attaching.
+	maxLinkSpare = 2 << 20
+	smallBuffer  = 256 << 10
 )
 
 // A sendMemory has the buffers that a connection keeps between sends. A sweep frees them, since a
 // sync.Pool would keep them for minutes in an idle program. connection.mu guards it.
 type sendMemory struct {
 	spare   [][]byte    // for encoding
+	busy    bool        // a sender was released since the last sweep
 	sweeper *time.Timer // nil while no sweep is due
 }
 
@@ -68,7 +73,11 @@ func (m *sendMemory) reset() {
 func (k *connection) sweep() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	busy := k.memory.busy
 	k.memory.reset()
+	if busy {
+		k.sweepLater()
+	}
 	var unused []*sender
 	for _, s := range k.senders {
 		if !s.isAttached() {
@@ -87,7 +96,7 @@ func (k *connection) sweep() {
 	total := 0
 	for _, s := range unused {
 		total += s.buffer.size
-		s.buffer.unwanted = total > maxLinkSpare
+		s.buffer.unwanted = total > maxLinkSpare && (!busy || s.buffer.size >= smallBuffer)
 		k.retireIfIdle(s)
 	}
 }
@@ -100,7 +109,7 @@ func (s *sender) measureBuffer() {
 }
 
 // retireIfIdle closes a sender whose buffer is unwanted, unless a call holds it or a message is on its way
-// out. So no send fails by that, and none on the next link overtakes an earlier one. k.mu is held.
+// out. So no send fails by that, and none on the next link leaves before an earlier one. k.mu is held.
 func (k *connection) retireIfIdle(s *sender) {
 	if s.buffer.unwanted && s.users == 0 && !s.isSending() {
 		k.closeSender(s)

@@ -72,6 +72,7 @@ func (k *connection) releaseSender(s *sender) {
 		}
 		s.measureBuffer()
 		k.retireIfIdle(s)
+		k.memory.busy = true
 		k.sweepLater()
 	}
 	if s.users == 0 && k.senders[s.senderKey] != s {

@@ -96,8 +96,8 @@ func (g sendGate) pass(ctx context.Context, transfer func() (amqp.SendReceipt, e
 			if p := recover(); p != nil { // go-amqp's encoder does on a nil pointer, and no caller could recover
 				err = fmt.Errorf("%w: go-amqp: panic: %v", ErrNotSent, p)
 			}
-			close(done)
 			g.leave()
+			close(done)
 		}()
 		receipt, err = transfer()
 	}()

@@ -219,3 +219,17 @@ func TestAbandonedMessageOutlastsSweeps(t *testing.T) {
 		require.Equal(t, ends+1, g.frames("end", ""))
 	})
 }
+
+func TestSteadyFlowOverManyQueuesKeepsItsLinks(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		const queues, rounds = 100, 3
+		g.dial()
+		for i := range queues * rounds {
+			require.NoError(t, g.sendSize(strconv.Itoa(i%queues), 64<<10))
+			time.Sleep(100 * time.Millisecond)
+		}
+		require.Equal(t, queues, g.frames("attach", ""))
+		time.Sleep(6 * time.Second)
+		require.GreaterOrEqual(t, g.frames("end", ""), queues-32, "2 MiB are the buffers of 32 links")
+	})
+}
