@@ -40,7 +40,7 @@
 //
 // The Client also has requests ([Client.Request], [Client.Reply]), batches ([Client.SendAll],
 // [Client.ConsumeBatches]), transactions ([Client.Transact], [Client.ConsumeTx]) and health checks
-// ([Client.Status]). See docs/services.md.
+// ([Client.Status]). The package amqpjmstest has a broker in memory for your tests. See docs/services.md.
 //
 // # For a service with its own go-amqp connection
 //

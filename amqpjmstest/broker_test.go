@@ -264,3 +264,23 @@ func TestImports(t *testing.T) {
 	}
 	require.NotContains(t, importsOf(".."), "github.com/amqpjms/amqpjms/amqpjmstest")
 }
+
+func TestTemporaryQueueEndsForALinkThatStatesNoKind(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *Broker, _ *amqpjms.Client) {
+		ctx := t.Context()
+		socket, err := b.Options().DialContext(ctx, "tcp", "test")
+		require.NoError(t, err)
+		conn, err := amqp.NewConn(ctx, socket, &amqp.ConnOptions{SASLType: amqp.SASLTypeAnonymous()})
+		require.NoError(t, err)
+		defer conn.Close()
+		session, err := conn.NewSession(ctx, nil)
+		require.NoError(t, err)
+		owner, err := session.NewReceiver(ctx, "", &amqp.ReceiverOptions{DynamicAddress: true})
+		require.NoError(t, err)
+		sender, err := session.NewSender(ctx, owner.Address(), nil)
+		require.NoError(t, err)
+		require.NoError(t, sender.Send(ctx, amqp.NewMessage(nil), nil))
+		require.NoError(t, owner.Close(ctx))
+		require.ErrorContains(t, sender.Send(ctx, amqp.NewMessage(nil), nil), "does not exist")
+	})
+}

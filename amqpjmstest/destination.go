@@ -10,6 +10,9 @@ import (
 	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
 )
 
+// temporaryPrefix starts the names of temporary destinations, since a link need not state its kind.
+const temporaryPrefix = "amqpjmstest.temporary."
+
 // peerOf returns the peer for which an address is written. That is Artemis, unless a ClientOptions.Peer
 // has added its prefix.
 func peerOf(address string) amqpjms.Peer {
@@ -42,7 +45,7 @@ func (c *connection) resolve(l *protocol.Link, asked amqpjms.Destination) (amqpj
 }
 
 func (b *Broker) newTemporary(kind amqpjms.DestinationKind) amqpjms.Destination {
-	d := kind.Named("temporary-" + strconv.Itoa(b.newID()))
+	d := kind.Named(temporaryPrefix + strconv.Itoa(b.newID()))
 	if kind.IsTopic() {
 		b.topics[d.Name] = topic{}
 	} else {
@@ -66,7 +69,8 @@ func (b *Broker) deleteTemporary(d amqpjms.Destination) {
 
 // checkExists returns an error for a temporary destination that is gone. All others exist on demand.
 func (b *Broker) checkExists(d amqpjms.Destination) error {
-	if d.Kind == amqpjms.TemporaryQueue && b.queues[d.Name] == nil || d.Kind == amqpjms.TemporaryTopic && b.topics[d.Name] == nil {
+	exists := d.Kind.IsTopic() && b.topics[d.Name] != nil || !d.Kind.IsTopic() && b.queues[d.Name] != nil
+	if !exists && (d.Kind.IsTemporary() || strings.HasPrefix(d.Name, temporaryPrefix)) {
 		return refusal{"amqp:not-found", d.String() + " does not exist"}
 	}
 	return nil

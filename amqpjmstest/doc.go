@@ -17,7 +17,7 @@
 // It follows ActiveMQ Artemis with its default settings, and names itself so to the Client:
 //
 //   - A queue or topic exists as soon as it is used. A topic without subscriptions drops its messages.
-//   - A rejected message moves to the queue "DLQ", where it never expires.
+//   - A rejected message moves to the queue "DLQ". It stays there even if it expires or is rejected again.
 //   - So does a message whose tenth delivery fails. A delivery fails if its consumer hands it back as
 //     failed, or if its acceptance is rolled back. The retries of a Client are all part of one delivery.
 //   - A message that returns after a cut keeps its delivery count, so it does not look redelivered.
@@ -26,8 +26,8 @@
 //   - A subscription selects on header fields by names such as AMQPriority; see [amqpjms.Consumer.Check].
 //
 // Unlike Artemis, it deletes a message that expires, refuses one for a temporary destination that has
-// ended, and adds no annotations to a dead letter. A selector on a queue cannot skip a message of a
-// group to get a later one, and a JMSXGroupSeq of -1 does not close a group. Selectors have only the
+// ended, and changes only the delivery count of a dead letter. A selector on a queue cannot skip a message
+// of a group to get a later one, and a JMSXGroupSeq of -1 does not close a group. Selectors have only the
 // syntax of JMS. Wildcards and addresses of the form a::b are plain names. The Broker has no permissions
 // and no TLS, and its queues are never full.
 //

@@ -51,6 +51,19 @@ func TestDeadLetterNeverExpires(t *testing.T) {
 	})
 }
 
+func TestRejectingADeadLetterDoesNotSpin(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *Broker, c *amqpjms.Client) {
+		send(t, c, amqpjms.Producer{Destination: dlq()}, "bad")
+		calls := 0
+		require.NoError(t, c.Consume(t.Context(), amqpjms.Consumer{Destination: dlq()}, &amqpjms.ConsumeOptions{Limit: 2, UntilEmpty: true}, func(context.Context, amqpjms.View) error {
+			calls++
+			return amqpjms.Permanent(errors.New("refused"))
+		}))
+		require.Equal(t, 1, calls)
+		require.Equal(t, []string{"bad"}, textsOf(b.Messages(dlq())))
+	})
+}
+
 func TestHealthyReplicaGetsWhatASickOneHandsBack(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Broker, sick *amqpjms.Client) {
 		healthy := dial(t, "amqp://test", b.Options())

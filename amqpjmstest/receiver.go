@@ -81,7 +81,11 @@ func (r *receiver) settle(id uint32, s protocol.State) {
 		tx.accept(r, ref)
 		return
 	}
-	r.consumer.Settle(ref, outcomeOf(s))
+	o := outcomeOf(s)
+	if o == amqpjms.Rejected && r.queue == r.conn.broker.queues[deadLetters] { // or it would come straight back
+		o = amqpjms.ModifiedUndeliverableHere
+	}
+	r.consumer.Settle(ref, o)
 	r.queue.touch()
 }
 
