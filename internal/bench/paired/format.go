@@ -12,9 +12,9 @@ func Speedup(ours, peer []float64) string {
 	r := Divide(peer, ours)
 	format := func(v float64) string {
 		switch { // the decimals matter only near 1
-		case r.Median < 2 || r.Tie():
+		case min(v, r.Median) < 2 || r.Tie():
 			return strconv.FormatFloat(v, 'f', 2, 64)
-		case r.Median < 10:
+		case min(v, r.Median) < 10:
 			return strconv.FormatFloat(v, 'f', 1, 64)
 		}
 		return Whole(v)

@@ -19,6 +19,8 @@ func TestSpeedup(t *testing.T) {
 		{"faster in one round", []float64{50, 101, 70}, "tie, 0.70 (0.50–1.01)"},
 		{"range starts at 1", []float64{100, 110, 120}, "tie, 1.10 (1.00–1.20)"},
 		{"range ends at 1", []float64{100, 90, 80}, "tie, 0.90 (0.80–1.00)"},
+		{"range starts at 1 when it is rounded", []float64{100.3, 110, 120}, "tie, 1.10 (1.00–1.20)"},
+		{"range starts near 1", []float64{104, 210, 250}, "2.1 (1.04–2.5)"},
 		{"several times as fast", []float64{312, 288, 1000}, "3.1 (2.9–10.0)"},
 		{"far faster", []float64{90_000, 123_456, 200_000}, "1,235 (900–2,000)"},
 	} {

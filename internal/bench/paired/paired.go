@@ -37,5 +37,5 @@ func Divide(a, b []float64) Ratio {
 	return Ratio{Median(ratios), slices.Min(ratios), slices.Max(ratios)}
 }
 
-// Tie reports whether the range includes 1.
-func (r Ratio) Tie() bool { return r.Min <= 1 && 1 <= r.Max }
+// Tie reports whether the range includes 1, when it is rounded to the two decimals that are printed.
+func (r Ratio) Tie() bool { return r.Min < 1.005 && 0.995 <= r.Max }
