@@ -38,7 +38,8 @@ func (k *connection) takeBuffer() (b []byte) {
 	defer k.mu.Unlock()
 	m := &k.memory
 	if last := len(m.spare) - 1; last >= 0 {
-		b, m.spare = m.spare[last], slices.Delete(m.spare, last, last+1)
+		b = m.spare[last]
+		m.spare[last], m.spare = nil, m.spare[:last]
 	}
 	return b
 }
