@@ -34,8 +34,8 @@ type Status struct {
 type ConsumerStatus struct {
 	Consumer Consumer // as it was passed
 
-	// Err says why the consumer is not attached, or that it is stalled: messages wait for a retry, no
-	// more can be held, and none was settled for 30 s.
+	// Err says why the consumer is not attached, or that it is stalled: messages wait for a retry or keep
+	// coming back after [ErrRedeliver], no more can be held, and none was finished for 30 s.
 	Err error
 
 	Held    int   // messages that are received and not settled
@@ -133,5 +133,7 @@ func (r *workRun) describe(s *ConsumerStatus) {
 		s.Err = r.end
 	case (r.failing > 0 && !working || len(r.paused) > 0 && r.full) && r.credit <= 0 && still >= stallLimit:
 		s.Err = fmt.Errorf("stalled for %v: the held messages wait for a retry or their group", still.Round(time.Second))
+	case r.circling >= r.window.Limit(r.load()) && still >= stallLimit:
+		s.Err = fmt.Errorf("stalled for %v: the held messages keep coming back after ErrRedeliver", still.Round(time.Second))
 	}
 }

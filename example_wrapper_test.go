@@ -28,7 +28,7 @@ func (d Delivery) end(err error) {
 	}
 }
 
-// Subscribe sends messages to out until ctx ends. Only o.Handlers of them, 1 by default, wait for Ack at once.
+// Subscribe sends messages to out until ctx ends. At most o.Handlers of them, 1 by default, are out at once.
 func Subscribe(ctx context.Context, c *amqpjms.Client, from amqpjms.Consumer, o *amqpjms.ConsumeOptions, out chan<- Delivery) error {
 	return c.Consume(ctx, from, o, func(link context.Context, v amqpjms.View) error {
 		d := Delivery{v, make(chan error, 1)}

@@ -35,6 +35,7 @@ type workFlow struct {
 	held, bytes                          int               // received and not settled
 	credit                               int               // unused credit of the link
 	handling, committing, failing, paced int               // of the held messages; failing ones have failed more than once
+	circling                             int               // likewise: those that have come back after they were handed back
 	progressed                           time.Time         // when a message was last settled and not handed back, or none was held or expected
 	setbacks                             int               // messages that have begun to fail since then
 	taken                                uint32            // messages so far
@@ -140,6 +141,9 @@ func (r *workRun) settled(works []*work, err error) {
 		}
 		if w.pauses > 1 {
 			r.failing--
+		}
+		if w.wantedBack {
+			r.circling--
 		}
 		if w.decision != handBack() {
 			r.progressed, r.setbacks = now, 0

@@ -86,7 +86,7 @@ func (r *workRun) call(part []*work) (_ decision, err error) {
 // there is none, and so do the functions that it ends with.
 func (r *workRun) handled(j *job, d decision, err error) *job {
 	if r.working.Err() != nil { // the link is lost, or the run has returned
-		r.reportAfterLoss(j.part, err)
+		r.reportOutlived(j, err)
 		return nil
 	}
 	first := j.part[0]

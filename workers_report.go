@@ -52,14 +52,29 @@ func (r *workRun) reportAsHandler(works []*work) {
 	r.queue.free++
 }
 
-// reportAfterLoss reports the messages of a lost link that a handler has seen, if they need no outcome and
-// no commit. r.mu is not held.
-func (r *workRun) reportAfterLoss(works []*work, err error) {
-	if r.listener == nil || r.tx != nil || !r.Consumer.Browse && !r.policy.preSettled() {
-		return
+// errLostBeforeRetry says why a pre-settled message that has failed is not tried again.
+const errLostBeforeRetry = reason("the link was lost before the message was tried again")
+
+// reportOutlived reports the result of a handler that has outlived its link, if the messages need no
+// outcome. r.mu is not held.
+func (r *workRun) reportOutlived(j *job, err error) {
+	if r.Consumer.Browse || r.policy.preSettled() {
+		r.reportTried(j.part, err)
 	}
+	r.reportLost(j.works[len(j.part):])
+}
+
+// reportLost reports the failed messages that a lost link takes with it for good. r.mu is not held.
+func (r *workRun) reportLost(works []*work) {
+	if r.policy.preSettled() {
+		r.reportTried(works, errLostBeforeRetry)
+	}
+}
+
+// reportTried reports those messages that a handler has seen, unless they need a commit.
+func (r *workRun) reportTried(works []*work, err error) {
 	for _, w := range works {
-		if w.tried {
+		if r.listener != nil && r.tx == nil && w.tried {
 			r.tell(w, cmp.Or(w.err, err))
 		}
 	}

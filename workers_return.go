@@ -89,7 +89,9 @@ func (r *workRun) giveBackAlone(w *work) {
 		err := r.settle(r.working, returning)
 		r.mu.Lock()
 		defer r.unlock()
-		r.reportUnlocked(returning) // while it counts as held, so that a slow listener slows the run
+		r.paced, r.handling = r.paced-1, r.handling+1 // it takes a place in the window, so a slow listener slows the run
+		r.reportUnlocked(returning)
+		r.paced, r.handling = r.paced+1, r.handling-1
 		r.settled(returning, err)
 		r.start()
 	})
@@ -144,6 +146,9 @@ func (r *workRun) enqueue(w *work) {
 		a := alike[i]
 		r.forget(w.sum, a)
 		w.returns, w.wantedBack = a.returns, a.wanted
+		if w.wantedBack {
+			r.circling++
+		}
 		if a.place != nil {
 			w.ref = a.place.works[0].ref
 			a.place.works[0] = w

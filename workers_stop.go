@@ -86,7 +86,7 @@ func (r *workRun) releaseRest(ctx context.Context) error {
 	defer cancel()
 	var err error
 	if lost {
-		err = r.reportLast(ctx, rest, func() { r.reportAfterLoss(rest, escaped(end)) })
+		err = r.reportLast(ctx, rest, func() { r.reportLost(rest) })
 	} else {
 		err = errors.Join(r.settle(ctx, rest), r.reportLast(ctx, rest, func() { r.report(rest) }))
 	}

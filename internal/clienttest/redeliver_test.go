@@ -140,15 +140,17 @@ func TestRedeliverHoldsAMessageForTenSecondsAtMost(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.dial()
 		g.publish("q", "1")
-		var failed time.Time
-		var held []time.Duration
-		o := &amqpjms.ConsumeOptions{Settled: func(amqpjms.View, error) { held = append(held, time.Since(failed)) }}
+		failures, held := make(chan time.Time, 100), make(chan time.Duration, 100)
+		o := &amqpjms.ConsumeOptions{Settled: func(amqpjms.View, error) { held <- time.Since(<-failures) }}
 		require.NoError(t, g.Consume(g.within(20*time.Minute), fromQueue("q"), o, func(context.Context, amqpjms.View) error {
 			time.Sleep(20 * time.Second)
-			failed = time.Now()
+			failures <- time.Now()
 			return amqpjms.ErrRedeliver
 		}))
-		require.LessOrEqual(t, slices.Max(held), 10*time.Second, "%v", held)
+		require.Greater(t, len(held), 30)
+		for range len(held) {
+			require.LessOrEqual(t, <-held, 10*time.Second)
+		}
 	})
 }
 
@@ -218,11 +220,28 @@ func TestLimitCountsAMessageThatIsGivenUpAfterRedeliver(t *testing.T) {
 }
 
 func TestStatusShowsThatHandedBackMessagesFillTheWindow(t *testing.T) {
-	withRigs(t, map[string]int{"Held 1": 1, "Held 4": 4}, func(t *testing.T, g *rig, held int) {
+	type row struct {
+		held, sick int
+		takes      time.Duration
+		stalled    bool
+	}
+	withRigs(t, map[string]row{
+		"Held 1":                       {1, 1, 0, true},
+		"Held 1, slow handler":         {1, 1, 10 * time.Second, true},
+		"Held 4, slow handler":         {4, 4, 5 * time.Second, true},
+		"one message in a free window": {0, 1, 10 * time.Second, false},
+	}, func(t *testing.T, g *rig, row row) {
 		g.dial()
-		g.publish("q", append(slices.Repeat([]string{"sick"}, held), "never reached")...)
-		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Held: held}, handingBack(2)) // this broker counts no deliveries
-		time.Sleep(time.Minute)
-		require.ErrorContains(t, g.consumer().Err, "stalled")
+		g.publish("q", slices.Repeat([]string{"sick"}, row.sick)...)
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Held: row.held}, func(context.Context, amqpjms.View) error {
+			time.Sleep(row.takes)
+			return amqpjms.ErrRedeliver
+		})
+		time.Sleep(2*time.Minute + time.Millisecond)
+		for range 100 {
+			time.Sleep(time.Second)
+			err := g.consumer().Err
+			require.Equal(t, row.stalled, err != nil, "%v", err)
+		}
 	})
 }

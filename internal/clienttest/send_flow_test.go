@@ -219,3 +219,25 @@ func TestStatusIsNotBlockedByAStalledSocket(t *testing.T) {
 		require.LessOrEqual(t, blocked, time.Second)
 	})
 }
+
+func TestStatusIsBlockedByATrickleOfCredit(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		require.NoError(t, g.sendText("q", "0"))
+		g.broker.TakeCredit("q")
+		synctest.Wait()
+		for range 50 {
+			inBackground(func() error { return g.sendText("q", "waiting") })
+		}
+		for range 20 {
+			time.Sleep(time.Second)
+			g.broker.GrantOne("q")
+			synctest.Wait()
+		}
+		time.Sleep(time.Second / 2)
+		blocked, stored := g.Status().Blocked, len(g.stored("q"))
+		time.Sleep(time.Minute)
+		require.Less(t, stored, 30)
+		require.GreaterOrEqual(t, blocked, 20*time.Second, "%d stored", stored)
+	})
+}

@@ -311,7 +311,7 @@ func TestSettledReportsAPreSettledMessageThatIsLostBeforeItsRetry(t *testing.T) 
 		g.broker.Cut()
 		time.Sleep(time.Minute)
 		require.Empty(t, g.queued("q"))
-		require.Equal(t, []string{"failing: EOF"}, r.all())
+		require.Equal(t, []string{"failing: amqpjms: the link was lost before the message was tried again"}, r.all())
 	})
 }
 
@@ -350,5 +350,59 @@ func TestSettledGetsAMalformedMessage(t *testing.T) {
 			r.settled(v, err)
 		}}, nil)
 		require.Len(t, r.all(), 1)
+	})
+}
+
+func TestASlowSettledSlowsHandingBack(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Redeliver = counted
+		g.dial()
+		g.publish("q", "sick")
+		var calls atomic.Int64
+		release := make(chan struct{})
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Settled: func(v amqpjms.View, _ error) {
+			if v.DeliveryCount() > 1 {
+				calls.Add(1)
+				<-release
+			}
+		}}, func(context.Context, amqpjms.View) error { return amqpjms.ErrRedeliver })
+		time.Sleep(30 * time.Minute)
+		n, s := calls.Load(), g.consumer()
+		close(release)
+		require.LessOrEqual(t, n, int64(2), "one message and one handler, Held %d", s.Held)
+	})
+}
+
+func TestSettledReportsAllOfALostPreSettledBatch(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", "1", "2", "3", "4")
+		var r reports
+		inBackground(func() error {
+			from := amqpjms.Consumer{Destination: amqpjms.Queue.Named("q"), PreSettled: true}
+			return g.ConsumeBatches(g.within(time.Hour), from, &amqpjms.ConsumeOptions{Batch: 4, Attempts: 1, Settled: r.settled}, func(ctx context.Context, batch []amqpjms.View) error {
+				if len(batch) == 4 {
+					return errors.New("has failed")
+				}
+				<-ctx.Done()
+				return nil
+			})
+		})
+		time.Sleep(10 * time.Second)
+		g.broker.Cut()
+		time.Sleep(time.Minute)
+		require.Len(t, r.all(), 4)
+	})
+}
+
+func TestSettledLeavesOutABrowsedMessageThatComesAgain(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", "failing")
+		var r reports
+		g.consume(amqpjms.Consumer{Destination: amqpjms.Queue.Named("q"), Browse: true}, &amqpjms.ConsumeOptions{Settled: r.settled}, asTextSays)
+		g.broker.Cut()
+		time.Sleep(time.Minute)
+		require.Empty(t, r.all())
 	})
 }

@@ -39,6 +39,9 @@ func parse(text string) ([]Endpoint, error) {
 	if key, _, ok := strings.Cut(text, "="); ok && consistsOf(strings.TrimSpace(key), letters) {
 		return parseConnectionString(text)
 	}
+	if strings.Contains(text, "\\\n") || strings.Contains(text, "\\\r") { // a continued line must not become a password
+		return nil, errBackslash
+	}
 	list, shared, err := cutFailover(text)
 	if err != nil {
 		return nil, err
@@ -83,8 +86,8 @@ func split(list string) (urls []string) {
 			continue
 		case strings.HasSuffix(one, ","):
 			one = one[:len(one)-1]
-		case strings.HasSuffix(one, `\`), !strings.Contains(one, "?") && endsWithWord(one):
-			continue // a continued line, or a word such as "or", must not become a password or virtual host
+		case !strings.Contains(one, "?") && (endsWithWord(one) || strings.HasSuffix(one, `\`)):
+			continue // such as "or" or a backslash, which must not become a virtual host
 		case !strings.Contains(one, "?"):
 			one, onlyCommas = strings.TrimRightFunc(one, isSeparator), false
 		case !new(Endpoint).setScheme(scheme):

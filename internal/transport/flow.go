@@ -32,19 +32,18 @@ type heldFrame struct {
 func (l *Link) AwaitRoom(ctx context.Context, since time.Time) error {
 	l.conn.mu.Lock()
 	defer l.conn.mu.Unlock()
-	if !l.hasRoom() {
-		if l.lacksRoom.IsZero() {
-			l.lacksRoom = time.Now()
-		}
-		if l.waiting = since; since.Before(l.lacksRoom) { // until then it waited for something else
-			l.waiting = l.lacksRoom
-		}
-	}
-	err := l.await(ctx, l.hasRoom)
-	if l.waiting = (time.Time{}); err == nil {
+	if l.hasRoom() {
 		l.lacksRoom = time.Time{}
+		return nil
 	}
-	return err
+	if l.lacksRoom.IsZero() {
+		l.lacksRoom = time.Now()
+	}
+	if l.waiting = since; since.Before(l.lacksRoom) { // until then it waited for something else
+		l.waiting = l.lacksRoom
+	}
+	defer func() { l.waiting = time.Time{} }()
+	return l.await(ctx, l.hasRoom)
 }
 
 func (l *Link) hasRoom() bool { return l.credit.left > 0 && l.session.window.left > 0 }

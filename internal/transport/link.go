@@ -34,7 +34,7 @@ type Link struct {
 	sealed     bool
 	credit     allowance // of a sender
 	waiting    time.Time // since when the caller of AwaitRoom has waited, or zero
-	lacksRoom  time.Time // since when no call of AwaitRoom has found room, or zero
+	lacksRoom  time.Time // since when each call of AwaitRoom has had to wait, or zero
 	midway     bool      // go-amqp has written only a part of a sender's message
 	largest    uint32    // see TakeLargest
 	unsettled  ledger
