@@ -35,7 +35,7 @@ type workFlow struct {
 	held, bytes                          int               // received and not settled
 	credit                               int               // unused credit of the link
 	handling, committing, failing, paced int               // of the held messages; failing ones have failed more than once
-	circling                             int               // likewise: those that have come back after they were handed back
+	circling                             int               // likewise: those that keep coming back after they are handed back
 	progressed                           time.Time         // when a message was last settled and not handed back, or none was held or expected
 	setbacks                             int               // messages that have begun to fail since then
 	taken                                uint32            // messages so far
@@ -142,7 +142,7 @@ func (r *workRun) settled(works []*work, err error) {
 		if w.pauses > 1 {
 			r.failing--
 		}
-		if w.wantedBack {
+		if w.circles() {
 			r.circling--
 		}
 		if w.decision != handBack() {

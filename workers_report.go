@@ -53,7 +53,7 @@ func (r *workRun) reportAsHandler(works []*work) {
 }
 
 // errLostBeforeRetry says why a pre-settled message that has failed is not tried again.
-const errLostBeforeRetry = reason("the link was lost before the message was tried again")
+const errLostBeforeRetry = reason("the link ended before the message was tried again")
 
 // reportOutlived reports the result of a handler that has outlived its link, if the messages need no
 // outcome. r.mu is not held.

@@ -37,6 +37,9 @@ func (r *workRun) pace(w *work) time.Duration {
 // isRepeat reports whether a message has come back although the run was done with it.
 func (w *work) isRepeat() bool { return w.returns > 0 && !w.wantedBack }
 
+// circles reports whether a message keeps coming back after it is handed back.
+func (w *work) circles() bool { return w.returns > 1 && w.wantedBack }
+
 // An absence is a message that was returned to the broker and has not come back yet.
 type absence struct {
 	returns int
@@ -84,14 +87,14 @@ func (r *workRun) giveBack(j *job) *job {
 // is held.
 func (r *workRun) giveBackAlone(w *work) {
 	r.expect(w, nil)
+	r.paced, r.handling = r.paced-1, r.handling+1 // it takes a place in the window, so a slow listener slows the run
 	r.spawn(func() {
 		returning := []*work{w}
 		err := r.settle(r.working, returning)
 		r.mu.Lock()
 		defer r.unlock()
-		r.paced, r.handling = r.paced-1, r.handling+1 // it takes a place in the window, so a slow listener slows the run
 		r.reportUnlocked(returning)
-		r.paced, r.handling = r.paced+1, r.handling-1
+		r.paced, r.handling = r.paced+1, r.handling-1 // as settled expects
 		r.settled(returning, err)
 		r.start()
 	})
@@ -146,7 +149,7 @@ func (r *workRun) enqueue(w *work) {
 		a := alike[i]
 		r.forget(w.sum, a)
 		w.returns, w.wantedBack = a.returns, a.wanted
-		if w.wantedBack {
+		if w.circles() {
 			r.circling++
 		}
 		if a.place != nil {

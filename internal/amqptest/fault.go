@@ -54,12 +54,12 @@ func (b *Broker) TakeCredit(address string) { b.restrict(address, protocol.OpenW
 // TakeWindow is like TakeCredit for the windows of their sessions.
 func (b *Broker) TakeWindow(address string) { b.restrict(address, 0, window) }
 
-// GrantOne gives the senders of an address credit for one message.
-func (b *Broker) GrantOne(address string) {
+// Grant gives the senders of an address credit for n messages, and no more after those.
+func (b *Broker) Grant(address string, n int) {
 	b.eachLink(address, func(l *link) {
 		if !l.Receiver {
 			l.answer.Blocked = true
-			l.Grant(1)
+			l.Grant(n)
 		}
 	})
 }

@@ -245,3 +245,19 @@ func TestStatusShowsThatHandedBackMessagesFillTheWindow(t *testing.T) {
 		}
 	})
 }
+
+func TestASlowSecondDeliveryIsNoStall(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Redeliver = counted
+		g.dial()
+		g.publish("q", "1")
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Held: 1}, func(ctx context.Context, v amqpjms.View) error {
+			time.Sleep(time.Duration(v.DeliveryCount()-1) * 2 * time.Minute)
+			return handingBack(2)(ctx, v)
+		})
+		time.Sleep(time.Minute)
+		require.NoError(t, g.consumer().Err)
+		time.Sleep(2 * time.Minute)
+		require.Equal(t, []string{"1"}, g.calls())
+	})
+}

@@ -231,13 +231,13 @@ func TestStatusIsBlockedByATrickleOfCredit(t *testing.T) {
 		}
 		for range 20 {
 			time.Sleep(time.Second)
-			g.broker.GrantOne("q")
+			g.broker.Grant("q", 2)
 			synctest.Wait()
 		}
 		time.Sleep(time.Second / 2)
 		blocked, stored := g.Status().Blocked, len(g.stored("q"))
 		time.Sleep(time.Minute)
-		require.Less(t, stored, 30)
+		require.Equal(t, 1+2*20, stored)
 		require.GreaterOrEqual(t, blocked, 20*time.Second, "%d stored", stored)
 	})
 }

@@ -311,7 +311,7 @@ func TestSettledReportsAPreSettledMessageThatIsLostBeforeItsRetry(t *testing.T) 
 		g.broker.Cut()
 		time.Sleep(time.Minute)
 		require.Empty(t, g.queued("q"))
-		require.Equal(t, []string{"failing: amqpjms: the link was lost before the message was tried again"}, r.all())
+		require.Equal(t, []string{"failing: amqpjms: the link ended before the message was tried again"}, r.all())
 	})
 }
 
@@ -369,7 +369,7 @@ func TestASlowSettledSlowsHandingBack(t *testing.T) {
 		time.Sleep(30 * time.Minute)
 		n, s := calls.Load(), g.consumer()
 		close(release)
-		require.LessOrEqual(t, n, int64(2), "one message and one handler, Held %d", s.Held)
+		require.Less(t, n, int64(5), "about one for each place in the window, which holds %d", s.Held)
 	})
 }
 

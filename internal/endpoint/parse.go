@@ -39,7 +39,7 @@ func parse(text string) ([]Endpoint, error) {
 	if key, _, ok := strings.Cut(text, "="); ok && consistsOf(strings.TrimSpace(key), letters) {
 		return parseConnectionString(text)
 	}
-	if strings.Contains(text, "\\\n") || strings.Contains(text, "\\\r") { // a continued line must not become a password
+	if continuesLine(text) { // which must not become a password
 		return nil, errBackslash
 	}
 	list, shared, err := cutFailover(text)
@@ -55,6 +55,16 @@ func parse(text string) ([]Endpoint, error) {
 		all = append(all, found...)
 	}
 	return all, nil
+}
+
+// continuesLine reports whether a line before the last ends with a backslash.
+func continuesLine(text string) bool {
+	for line := range strings.Lines(text) {
+		if strings.HasSuffix(line, "\n") && strings.HasSuffix(strings.TrimRightFunc(line, isBlank), `\`) {
+			return true
+		}
+	}
+	return false
 }
 
 // consistsOf reports whether text is not empty and has only the given characters.
@@ -86,8 +96,8 @@ func split(list string) (urls []string) {
 			continue
 		case strings.HasSuffix(one, ","):
 			one = one[:len(one)-1]
-		case !strings.Contains(one, "?") && (endsWithWord(one) || strings.HasSuffix(one, `\`)):
-			continue // such as "or" or a backslash, which must not become a virtual host
+		case strings.HasSuffix(one, `\`), !strings.Contains(one, "?") && endsWithWord(one):
+			continue // a backslash, or a word such as "or", must not end a password or virtual host
 		case !strings.Contains(one, "?"):
 			one, onlyCommas = strings.TrimRightFunc(one, isSeparator), false
 		case !new(Endpoint).setScheme(scheme):

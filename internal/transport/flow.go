@@ -26,23 +26,33 @@ type heldFrame struct {
 	encoded []byte
 }
 
+// A jam is a time in which the messages of a sender queue up, because the peer gives too little room.
+type jam struct {
+	began   time.Time // zero while there is none
+	eased   time.Time // when a wait for room last ended
+	waiting time.Time // since when the message that waits for room now has been in the jam, or zero
+}
+
 // AwaitRoom waits until the peer allows the start of another message, or the link is sealed. Its only
 // error is that of ctx. Callers must take turns, each until [Link.AwaitDelivery] has returned. The
 // Conn then holds back at most one message of the link. since is when the caller began to wait for its turn.
 func (l *Link) AwaitRoom(ctx context.Context, since time.Time) error {
 	l.conn.mu.Lock()
 	defer l.conn.mu.Unlock()
+	j := &l.jam
 	if l.hasRoom() {
-		l.lacksRoom = time.Time{}
+		if !since.Before(j.eased) { // the callers that were held up are through
+			j.began = time.Time{}
+		}
 		return nil
 	}
-	if l.lacksRoom.IsZero() {
-		l.lacksRoom = time.Now()
+	if j.began.IsZero() {
+		j.began = time.Now()
 	}
-	if l.waiting = since; since.Before(l.lacksRoom) { // until then it waited for something else
-		l.waiting = l.lacksRoom
+	if j.waiting = since; since.Before(j.began) { // until then it waited for something else
+		j.waiting = j.began
 	}
-	defer func() { l.waiting = time.Time{} }()
+	defer func() { j.waiting, j.eased = time.Time{}, time.Now() }()
 	return l.await(ctx, l.hasRoom)
 }
 
@@ -54,8 +64,8 @@ func (c *Conn) Blocked() (longest time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, l := range c.links {
-		if !l.sealed && !l.waiting.IsZero() && !l.hasRoom() {
-			longest = max(longest, time.Since(l.waiting))
+		if !l.sealed && !l.jam.waiting.IsZero() && !l.hasRoom() {
+			longest = max(longest, time.Since(l.jam.waiting))
 		}
 		if s := l.session; len(s.held) > 0 {
 			longest = max(longest, time.Since(s.heldSince))

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
@@ -33,10 +32,9 @@ type Link struct {
 	mixed      bool // see Mixed
 	sealed     bool
 	credit     allowance // of a sender
-	waiting    time.Time // since when the caller of AwaitRoom has waited, or zero
-	lacksRoom  time.Time // since when each call of AwaitRoom has had to wait, or zero
-	midway     bool      // go-amqp has written only a part of a sender's message
-	largest    uint32    // see TakeLargest
+	jam        jam
+	midway     bool   // go-amqp has written only a part of a sender's message
+	largest    uint32 // see TakeLargest
 	unsettled  ledger
 	tracked    bool   // see MarkTracked; in mode second, go-amqp always does that
 	skipped    uint32 // by how much the peer has advanced a receiver's delivery-count
