@@ -39,8 +39,8 @@ type ConsumerStatus struct {
 	Err error
 
 	Held    int   // messages that are received and not settled
-	Handled int64 // messages whose handler succeeded
-	Retried int64 // failures after which a message was kept for another attempt
+	Handled int64 // messages that were handled and settled
+	Retried int64 // messages that were kept for another attempt, at each failure
 	GivenUp int64
 
 	Busy time.Duration // how long the oldest running handler has run

@@ -33,14 +33,16 @@
 //	orders := amqpjms.Queue.Named("orders")
 //	stamp, err := client.Send(ctx, amqpjms.Producer{Destination: orders}, amqpjms.NewText("3 apples"))
 //	err = client.Consume(ctx, amqpjms.Consumer{Destination: orders}, nil, handle)
-//	err = client.Close(ctx)
+//	err = client.Close(context.Background())
 //
-// Consume runs until ctx ends. handle is a func(context.Context, View) error: nil accepts the message,
-// an error retries it, and a [Permanent] error gives it up.
+// Consume runs until ctx ends, or it cannot go on. handle is a func(context.Context, View) error: nil
+// accepts the message, and an error retries it, by default without limit. [ErrRedeliver] hands it back to
+// the broker. A [Permanent] error gives it up, and the broker may then delete it unless
+// [ConsumeOptions.DeadLetter] is set.
 //
 // The Client also has requests ([Client.Request], [Client.Reply]), batches ([Client.SendAll],
 // [Client.ConsumeBatches]), transactions ([Client.Transact], [Client.ConsumeTx]) and health checks
-// ([Client.Status]). The package amqpjmstest has a broker in memory for your tests. See docs/services.md.
+// ([Client.Status]). For your tests, amqpjmstest.NewBroker returns a broker in memory. See docs/services.md.
 //
 // # For a service with its own go-amqp connection
 //
@@ -65,6 +67,9 @@
 //	err = raw.Parse(encoded)
 //	stamp, message, err = amqpjms.Consumer{Peer: producer.Peer}.ViewRaw(&raw, time.Now()).Parts()
 //
+// The bytes in that message alias encoded. To wrap a [Client], pass a Message to [Client.Send], call
+// View.Parts in the handler, and learn the result from [ConsumeOptions.Settled].
+//
 // If the library writes its own frames, a [Link] describes the attach of a JMS client, and an [Outcome]
 // how it settles. [Check] lists what a peer would misread in a message. See docs/libraries.md.
 //
@@ -73,18 +78,19 @@
 // [RawMessage.Parse] splits an encoded message without reading its body. A queue then asks when the
 // message is due, and which consumer may get it:
 //
-//	queue := amqpjms.NewShared(amqpjms.GroupOptions[[]byte]{})
-//	consumer := queue.Open(nil) // a GroupConsumer
+//	queue := amqpjms.NewShared(amqpjms.GroupOptions[[]byte]{Ungrouped: true})
+//	consumer := queue.Open(nil) // a GroupConsumer that wants every message
 //
 //	var raw amqpjms.RawMessage
 //	err := raw.Parse(encoded)
-//	delay, err := raw.DelayRequest(now) // hold the message until delay.Due(now)
+//	delay, err := raw.DelayRequest(arrived) // keep the message aside until delay.Due(now) is true
 //	group, err := queue.Key(&raw, "JMSXGroupID")
 //	queue.Add(encoded, group)
 //	next, ref, ok := consumer.Next() // once it is accepted, call queue.Settle(ref)
 //
-// Messages without a group count as one group, unless [GroupOptions.Ungrouped] is set.
-// [ParseAttach] reads what a link asks for, and a [Selector] decides which messages it wants. A [Change]
+// Without [GroupOptions.Ungrouped], messages without a group count as one group. [Groups.Release] takes a
+// message back. [ParseAttach] reads what a link asks for. For its selector, give [Groups.Open] a function
+// that calls [Selector.Matches] with the message's View, from [Consumer.ViewRaw]. A [Change]
 // edits an encoded message, and a [Forwarder] adapts one to the next broker. See docs/libraries.md and
 // docs/groups.md.
 //
