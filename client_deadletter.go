@@ -1,0 +1,43 @@
+package amqpjms
+
+import (
+	"context"
+	"log/slog"
+	"time"
+)
+
+// moveToDeadLetters accepts a message once it is copied to the dead-letter queue, or in one transaction
+// with that copy.
+func (s *consumption) moveToDeadLetters(ctx context.Context, log *slog.Logger, d *work, err error) decision {
+	makeCopy, done := s.sendDeadLetter, "amqpjms: message given up and moved to the dead-letter queue"
+	if s.tx != nil {
+		makeCopy, done = s.outputDeadLetter, "amqpjms: message given up, the next commit moves it to the dead-letter queue"
+	}
+	if d.err == nil || d.uncommitted == nil { // otherwise err is that of the copy
+		d.err = err // a retry repeats only the copy
+		err = makeCopy(ctx, d)
+	}
+	if err != nil {
+		log.ErrorContext(ctx, "amqpjms: cannot move a message to the dead-letter queue, will retry", "reason", summary(d.err), "error", err)
+		return tryAgain()
+	}
+	log.ErrorContext(ctx, done, "error", d.err)
+	return settleAs(Accepted)
+}
+
+func (s *consumption) sendDeadLetter(ctx context.Context, d *work) error {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second) // so that a full queue is logged
+	defer cancel()
+	to := s.options.DeadLetter
+	return s.client.report(to, s.client.send(ctx, to, func(k *connection, dst []byte) ([]byte, error) { return s.appendDeadLetter(k, dst, d) }))
+}
+
+func (s *consumption) outputDeadLetter(_ context.Context, d *work) error {
+	encoded, err := s.appendDeadLetter(s.conn, nil, d)
+	d.outputs = []output{{to: s.options.DeadLetter, encoded: encoded}}
+	return err
+}
+
+func (s *consumption) appendDeadLetter(k *connection, dst []byte, d *work) ([]byte, error) {
+	return k.complete(s.workers.Consumer).appendDeadLetter(dst, d.view.Encoded(), s.options.DeadLetter, summary(d.err), time.Now())
+}
