@@ -48,6 +48,7 @@ type queueRecord struct {
 	partlyTaken bool // a job that could take no more has given messages back, behind others that had returned
 	takenAtStop bool // likewise for a job whose first message of any group came while it stopped
 	crowdedFor  map[*client]bool
+	blockedAt   time.Duration // the last time at which it had been full for blockedAfter
 }
 
 // A jobRecord is what has been seen of a job.
@@ -67,31 +68,6 @@ type jobRecord struct {
 type withheld struct {
 	*entry
 	by *socket
-}
-
-// crowdedAfter is the shortest time that the manual gives a destination to take a message.
-const crowdedAfter = time.Second
-
-// noteCrowding notes the Clients for which a queue has long been full, through no fault of their own.
-func (w *world) noteCrowding(q *queue) {
-	for _, c := range w.clients {
-		since, was := q.crowdedSince[c]
-		if was && w.now()-since >= crowdedAfter {
-			q.crowdedFor[c] = true
-		}
-		if !q.isFull(c) {
-			delete(q.crowdedSince, c)
-		} else if !was {
-			q.crowdedSince[c] = w.now()
-		}
-	}
-}
-
-// wasCrowded reports whether the destination of a message has had no room for a Client.
-func (w *world) wasCrowded(m *message, c *client) bool {
-	q := w.queues[m.to.name]
-	w.noteCrowding(q)
-	return w.allows(othersTakeRoom, q.crowdedFor[c])
 }
 
 // noteDelivery notes whether the broker itself lets a message overtake one of its group.

@@ -36,13 +36,18 @@ func (s *sender) leave() {
 
 // isFull reports whether the queue has no room, without the uncommitted messages of a Client, which may be nil.
 func (q *queue) isFull(without *client) bool {
+	return q.kind == full || q.limit > 0 && q.taken(without) >= q.limit
+}
+
+// taken returns the bytes that take room in the queue; see isFull.
+func (q *queue) taken(without *client) int {
 	bytes := q.bytes
 	for c, n := range q.uncommitted {
 		if c != without && q.habits.countsUncommitted {
 			bytes += n
 		}
 	}
-	return q.kind == full || q.limit > 0 && bytes >= q.limit
+	return bytes
 }
 
 // regulate stops or resumes the senders of the queue.

@@ -18,7 +18,7 @@
 //	network*.go   sockets with a delay, a bandwidth and a bounded buffer, and their faults
 //	habits.go     how the products differ, and the evidence for each habit
 //	broker*.go    queues and transactions, on the frames of internal/amqptest/protocol
-//	books.go      what has happened to each message, queue and call of Consume
+//	books*.go     what has happened to each message, queue and call of Consume
 //	judge*.go     the five rules, which judge.go lists
 //	exceptions.go what the judge allows because the manual says so
 //	trace.go      the events that a failure prints

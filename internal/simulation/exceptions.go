@@ -21,6 +21,7 @@ const (
 	transactionNeedsSessions exception = "`Transact` fails if the Client's consumers leave too few"
 	scheduleIsGivenUp        exception = "So `ConsumeTx` commits an input with such an output alone, and gives it up after one rejection."
 	othersTakeRoom           exception = "The Client cannot see the uncommitted messages of other Clients."
+	fullQueueFailsTransact   exception = "A destination that takes nothing for 5 s fails the transaction, however far off the deadline is."
 	attachTimesOut           exception = "The Client waits 15 s for a session to begin, and up to 20 s for a link to attach."
 
 	// Rule 4.
