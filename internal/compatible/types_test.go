@@ -1,6 +1,9 @@
 package compatible
 
-import "github.com/amqpjms/amqpjms"
+import (
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/amqpjmstest"
+)
 
 // embedders returns, for each type that a program can store, a struct that embeds it. Own is the
 // field that a promoted method would hide from an encoder.
@@ -180,6 +183,10 @@ func embedders() []any {
 		}{},
 		struct {
 			amqpjms.Value
+			Own int
+		}{},
+		struct {
+			amqpjmstest.Broker
 			Own int
 		}{},
 	}
