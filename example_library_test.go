@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 )
 
@@ -168,4 +169,28 @@ func ExampleValueOf_anyName() {
 	received, err := Decode(encoded, amqpjms.Consumer{})
 	fmt.Println(received.Properties[0].Name, err)
 	// Output: Diagnostic-Id <nil>
+}
+
+// A library completes the messages of its users, and keeps what they have set.
+func ExampleProducer_Complete() {
+	producer := amqpjms.Producer{Peer: amqpjms.RabbitMQ(), Destination: amqpjms.Queue.Named("orders"), TimeToLive: time.Hour}
+	publish := func(m *amqp.Message) {
+		own := *m // a copy, so that m gets a new id and expiry if the user sends it again
+		stamp, err := producer.Complete(&own, time.Now())
+		if err != nil {
+			log.Fatal(err)
+		}
+		// Send &own here.
+		fmt.Println(stamp.MessageID, *own.Properties.To, stamp.Header.Mode, own.Header.Priority, own.Header.TTL)
+	}
+
+	publish(&amqp.Message{Properties: &amqp.MessageProperties{MessageID: "ID:order-1"}, Value: "3 apples"})
+	publish(&amqp.Message{
+		Header:     &amqp.MessageHeader{Durable: false, Priority: 9, TTL: time.Minute},
+		Properties: &amqp.MessageProperties{MessageID: "ID:order-2"},
+		Value:      "2 pears",
+	})
+	// Output:
+	// ID:order-1 /queues/orders PERSISTENT 4 1h0m0s
+	// ID:order-2 /queues/orders NON_PERSISTENT 9 1m0s
 }

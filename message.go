@@ -418,7 +418,12 @@ func (e *Editor) escaped(name string) (string, error) {
 // restored. It returns an error for values that go-amqp cannot write, even if it decoded them.
 // Without all, it skips the properties that a stamp replaces.
 func writable(m *amqp.Message, all bool) (goamqp.Sections, error) {
-	w := goamqp.Writer{Describe: describedFrom}
+	return writableBy(goamqp.Writer{}, m, all)
+}
+
+// writableBy is writable with the settings of w.
+func writableBy(w goamqp.Writer, m *amqp.Message, all bool) (goamqp.Sections, error) {
+	w.Describe = describedFrom
 	f := w.Properties(m.Properties, all)
 	if f == nil {
 		var s goamqp.Sections
@@ -439,12 +444,11 @@ var errForwardBytes = fmt.Errorf("%w: forward the encoded message with Forwarder
 
 // Prepare stamps m with a new id, ready to be sent now, and returns the stamp. See [Producer.Stamp]
 // for now and errors, and [Stamp.Apply] for the changes. On error m does not change.
+//
+// As in JMS, the Producer overrides the header, id, address and times that m has. To keep them, use
+// [Producer.Complete].
 func (p Producer) Prepare(m *amqp.Message, now time.Time) (Stamp, error) {
-	var id ID
-	if !p.NoMessageID {
-		id = NewID()
-	}
-	s, err := p.Stamp(now, id)
+	s, err := p.Stamp(now, p.newID())
 	if err == nil {
 		err = s.Apply(m)
 	}
@@ -452,6 +456,14 @@ func (p Producer) Prepare(m *amqp.Message, now time.Time) (Stamp, error) {
 		return Stamp{}, err
 	}
 	return s, nil
+}
+
+// newID returns the id for a new message, which is zero with NoMessageID.
+func (p *Producer) newID() ID {
+	if p.NoMessageID {
+		return ID{}
+	}
+	return NewID()
 }
 
 // Apply sets the fields of the stamp in m: a new header, the properties message-id, user-id, to,
@@ -465,7 +477,10 @@ func (p Producer) Prepare(m *amqp.Message, now time.Time) (Stamp, error) {
 // sections, and values that go-amqp cannot write or would change: invalid text, more than 100 nested
 // levels, Go types without an AMQP equivalent, some keys of annotations, and some arrays of int, long
 // and timestamp.
-func (s Stamp) Apply(m *amqp.Message) error {
+func (s Stamp) Apply(m *amqp.Message) error { return s.apply(m, goamqp.Writer{}) }
+
+// apply is Apply for the values that w accepts.
+func (s *Stamp) apply(m *amqp.Message, w goamqp.Writer) error {
 	if m == nil {
 		return errNilMessage()
 	}
@@ -477,7 +492,7 @@ func (s Stamp) Apply(m *amqp.Message) error {
 	if len(m.Annotations) == 1 && body.Annotation != nil { // only the kind, which is replaced
 		kept.Annotations = nil
 	}
-	sections, err := writable(&kept, false)
+	sections, err := writableBy(w, &kept, false)
 	if err != nil {
 		return err
 	}

@@ -92,8 +92,8 @@ type Fault struct {
 type Writer struct {
 	// Strict rejects Go types without a definite AMQP type: int and uint, pointers,
 	// amqp.Annotations, map[amqp.Symbol]any and amqp.ErrCond. go-amqp never decodes these.
-	// Application properties are always strict.
-	Strict bool
+	// Application properties are strict unless LooseProperties is set.
+	Strict, LooseProperties bool
 
 	// Describe, if not nil, returns descriptor and value for the caller's type of described values,
 	// and false for all others.
@@ -459,7 +459,7 @@ func (w Writer) Sections(m *amqp.Message) (s Sections, f *Fault) {
 	}
 	s.ApplicationProperties, s.Sequence = m.ApplicationProperties, m.Sequence
 	properties := w
-	properties.Strict = true
+	properties.Strict = !w.LooseProperties
 	change, f := checkNamed(properties, m.ApplicationProperties, checkText, 0)
 	if f != nil {
 		f.In = "application-properties"

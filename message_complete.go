@@ -1,0 +1,283 @@
+package amqpjms
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/goamqp"
+)
+
+// Complete adds to m what it lacks, keeps what the caller has set, and returns the stamp that m then has.
+// It is for a library that takes an *amqp.Message from its users, where [Producer.Prepare] would
+// override their settings. For a message with nothing set, the two do the same.
+//
+//   - A header stays, even a durable of false or a priority of 0, which go-amqp cannot tell from unset.
+//   - The message-id, user-id, creation-time and delivery tag stay.
+//   - If m has only a ttl or only an expiry time, the other is derived from it, counting from now. If m
+//     has neither, the Producer's apply.
+//   - A delay that is not yet due stays in its form. One that is over is removed, and the Producer's applies.
+//   - The address (to) stays. It gets the annotation of its kind only if the Producer names the destination.
+//
+// Bodies, stale properties and null annotations are treated as in [Stamp.Apply]. A property can have any
+// type that go-amqp writes faithfully, such as int; [Check] tells what a broker would mistreat.
+//
+// The error, a *[ValueError], is for what Prepare refuses, a malformed id or delay, an address of another
+// destination than the Producer's, and a message that expires before it is due. For a delay that the Peer
+// would ignore, it matches [ErrUnsupported]. On error m does not change.
+//
+// Complete never writes to maps and structs that m shares. A message that is completed again keeps its id
+// and expiry, so complete a shallow copy if the caller may send m again.
+func (p Producer) Complete(m *amqp.Message, now time.Time) (Stamp, error) {
+	if m == nil {
+		return Stamp{}, errNilMessage()
+	}
+	c := completion{had: m, fields: propertiesOf(m), now: now.UnixMilli()}
+	s, err := c.stamp(p, now)
+	if err != nil {
+		return Stamp{}, err
+	}
+	completed, err := c.apply(s)
+	if err != nil {
+		return Stamp{}, err
+	}
+	*m = completed
+	return c.describe(s), nil
+}
+
+// A completion holds what the caller has set in a message. Complete stamps a copy as Prepare would, and
+// puts those parts back.
+type completion struct {
+	had    *amqp.Message
+	fields *amqp.MessageProperties // of had
+	now    int64
+
+	to           string          // "" if had has no address
+	kind         DestinationKind // that the annotations of had state
+	delays       []DelayRequest  // those that are not yet due, in order of precedence
+	propertyOver bool            // AMQ_SCHEDULED_DELAY is over, and the peer would serve it again
+}
+
+// stamp returns the stamp of p with the header, id and times that the message has.
+func (c *completion) stamp(p Producer, now time.Time) (Stamp, error) {
+	v := View{Message: c.had}
+	header, errHeader := HeaderFrom(c.had.Header)
+	id, errID := v.MessageID()
+	created, errCreated := v.Timestamp()
+	if err := cmp.Or(errHeader, errID, errCreated); err != nil {
+		return Stamp{}, err
+	}
+	if c.fields.CreationTime != nil {
+		p.NoTimestamp = created == 0
+	}
+	if err := c.readDelays(&p); err != nil {
+		return Stamp{}, err
+	}
+
+	// Settings that the message overrides must not conflict with the others.
+	if len(c.delays) > 0 {
+		p.DeliveryDelay = 0
+	}
+	ttl := cmp.Or(c.had.Header, &amqp.MessageHeader{}).TTL
+	ownLife := ttl > 0 || c.fields.AbsoluteExpiryTime != nil
+	if ownLife {
+		p.TimeToLive, p.WireTTL = 0, Opt[uint32]{}
+	}
+	if len(c.fields.UserID) > 0 {
+		p.UserID = ""
+	}
+	if id.IsZero() {
+		id = p.newID()
+	}
+	p.NoMessageID = false
+	s, err := p.Stamp(now, id)
+	if err != nil {
+		return Stamp{}, err
+	}
+
+	if c.fields.CreationTime != nil {
+		s.Timestamp = created
+	}
+	if c.had.Header != nil {
+		header.TTL = s.Header.TTL
+		s.Header = header
+	}
+	if ownLife {
+		err = c.setLife(&s, ttl, now)
+	}
+	return s, cmp.Or(err, c.checkLife(&s), c.readAddress(&s))
+}
+
+// setLife sets the ttl and the expiration of s from those of the message, which has at least one.
+func (c *completion) setLife(s *Stamp, ttl time.Duration, now time.Time) error {
+	expiry := numberFromTime(c.fields.AbsoluteExpiryTime)
+	expires, err := expiration(expiry, Opt[uint32]{}, now)
+	if err != nil {
+		return err
+	}
+	if ttl == 0 && expires != 0 { // without a ttl, an expired message could live forever
+		ttl = max(time.UnixMilli(expires).Sub(time.UnixMilli(c.now)), time.Millisecond)
+	}
+	life, err := Producer{Peer: s.Peer, TimeToLive: ttl}.Stamp(now, ID{})
+	if s.Header.TTL, s.Expiration = life.Header.TTL, life.Expiration; expiry.isSet() {
+		s.Expiration = expires
+	}
+	return err
+}
+
+// checkLife returns an error if the message would expire before it is due.
+func (c *completion) checkLife(s *Stamp) error {
+	due := s.DeliveryTime
+	for _, d := range c.delays {
+		due = max(due, d.Time)
+	}
+	delay, ttl := due-c.now, int64(s.Header.TTL.Or(0))
+	switch {
+	case delay == 0:
+	case s.Expiration != 0 && s.Expiration < due:
+		return invalid("expiration", strconv.FormatInt(s.Expiration, 10), fmt.Sprintf("before the delivery time %d", due))
+	case 0 < ttl && ttl < delay:
+		return invalid("header ttl", milliseconds(ttl), "shorter than the delivery delay of "+milliseconds(delay))
+	}
+	return nil
+}
+
+// readDelays finds the delays that are not yet due. The peer must serve one of them.
+func (c *completion) readDelays(p *Producer) error {
+	serves := func(f DelayForm) bool { return f == p.Peer.Delay || p.Peer.servesForm(f) }
+	served := DelayUnset
+	for _, form := range delayOrder {
+		d := delays{form: form, time: numberFrom(c.delayValue(form)), created: numberFromTime(c.fields.CreationTime)}
+		if form == DelayProperty {
+			if !serves(form) && !p.Peer.hasTestedDelays() { // the property is the application's
+				continue
+			}
+			if n, err := ValueOf("", c.delayValue(form)).Long(); err == nil { // as Classic converts a string
+				d.time = numberFrom(n)
+			}
+		}
+		if !d.time.isSet() {
+			continue
+		}
+		switch request, err := d.request(Some(c.now)); {
+		case err != nil:
+			return err
+		case request.Time > c.now:
+			if c.delays = append(c.delays, request); served == DelayUnset && serves(form) {
+				served = form
+			}
+		case form == DelayProperty:
+			c.propertyOver = serves(form)
+		}
+	}
+	if len(c.delays) == 0 {
+		return nil
+	}
+	first := c.delays[0]
+	err := p.Peer.Delay.unfit(true, "Producer.Peer", "")
+	switch {
+	case err != nil:
+	case served == DelayUnset:
+		err = ErrUnsupported.because("the peer would ignore it and deliver at once: use Producer.DeliveryDelay, or " + p.Peer.Delay.String())
+	default:
+		err = served.unfit(!p.NoTimestamp, "Producer.Peer", "Producer.NoTimestamp")
+	}
+	if err != nil {
+		return &ValueError{What: "delivery time", Value: strconv.FormatInt(first.Time, 10), Err: fmt.Errorf("requested by %v: %w", first.Form, err)}
+	}
+	return nil
+}
+
+// delayValue returns the annotation or property of the message for a form of delay, or nil.
+func (c *completion) delayValue(f DelayForm) any {
+	if delayForms[f].property {
+		return c.had.ApplicationProperties[delayForms[f].name]
+	}
+	return annotationOf(c.had, delayForms[f].name)
+}
+
+// readAddress reads the message's address, which must be that of the destination of s, if s has one.
+func (c *completion) readAddress(s *Stamp) error {
+	to, err := View{Message: c.had}.text(FieldTo)
+	if c.to = to.v; c.to == "" {
+		return err
+	}
+	c.kind = DestinationKindFrom(annotationOf(c.had, AnnotationDestination), annotationOf(c.had, annotationToType))
+	if s.Destination.IsZero() {
+		return nil
+	}
+	// Where topics have a prefix, an address without one is not that of a topic.
+	named, fallback := s.Destination.Kind, s.Destination.Kind
+	if c.to != s.Address && s.Peer.prefix(named) != "" {
+		fallback = Queue
+	}
+	own := s.Peer.Destination(s.Peer.replyAddress(c.to, cmp.Or(c.kind, fallback)), c.kind, fallback)
+	same := c.to == s.Address || own.Name == s.Peer.Destination(s.Address, named, named).Name
+	if !same || own.Kind.IsTopic() != named.IsTopic() && (c.kind.valid() || c.to != s.Address) {
+		return invalid("to", quote(c.to), "names "+own.brief()+", not "+s.Destination.brief()+" (Producer.Destination)")
+	}
+	return nil
+}
+
+// apply returns a copy of the message with the stamp, and with the parts that stay.
+func (c *completion) apply(s Stamp) (amqp.Message, error) {
+	m := *c.had
+	if c.propertyOver {
+		removeApplicationProperty(&m, propertyScheduledDelay)
+	}
+	if err := s.apply(&m, goamqp.Writer{LooseProperties: true}); err != nil {
+		return amqp.Message{}, err
+	}
+	m.DeliveryTag = c.had.DeliveryTag
+	editProperties(&m, func(p *amqp.MessageProperties) {
+		p.CreationTime = cmp.Or(c.fields.CreationTime, p.CreationTime)
+		p.AbsoluteExpiryTime = cmp.Or(c.fields.AbsoluteExpiryTime, p.AbsoluteExpiryTime)
+		if len(c.fields.UserID) > 0 {
+			p.UserID = c.fields.UserID
+		}
+		if c.to != "" || p.To == nil {
+			p.To = c.fields.To
+		}
+	})
+	if c.kind.valid() || s.Destination.IsZero() {
+		for _, name := range [...]string{AnnotationDestination, annotationToType} {
+			if kind := annotationOf(c.had, name); annotationOf(&m, name) != nil || !ValueOf(name, kind).IsNull() {
+				setAnnotation(&m, kind, name)
+			}
+		}
+	}
+	for _, d := range c.delays {
+		if name, value := delayForms[d.Form].name, c.delayValue(d.Form); delayForms[d.Form].property {
+			m.ApplicationProperties = edited(m.ApplicationProperties, 1, func(own map[string]any) { own[name] = value })
+		} else {
+			setAnnotation(&m, value, name)
+		}
+		removeStale(&m, &s.Peer, true)
+	}
+	return m, nil
+}
+
+// describe adds to the stamp that was applied the parts that have stayed.
+func (c *completion) describe(s Stamp) Stamp {
+	if len(c.fields.UserID) > 0 {
+		s.UserID = string(c.fields.UserID)
+	}
+	if c.to != "" && (c.to != s.Address || c.kind.valid() && c.kind != s.Destination.Kind) {
+		s.Destination, s.Address = s.Peer.Destination(c.to, cmp.Or(c.kind, s.Destination.Kind), UnknownKind), c.to
+	}
+	from := cmp.Or(s.Timestamp, c.now)
+	switch {
+	case len(c.delays) > 0:
+		s.DeliveryTime = c.delays[0].Time
+	case s.DeliveryDelay == 0 || delayForms[s.Peer.Delay].relative: // readers count from the creation-time
+		s.DeliveryTime = min(from, math.MaxInt64-s.DeliveryDelay) + s.DeliveryDelay
+	}
+	s.DeliveryDelay = 0
+	if s.DeliveryTime > from {
+		s.DeliveryDelay = int64(min(uint64(s.DeliveryTime-from), math.MaxInt64))
+	}
+	return s
+}

@@ -1,0 +1,323 @@
+package amqpjms
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/goamqp"
+	"github.com/amqpjms/amqpjms/internal/golden"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// afterSend returns the time that is ms milliseconds after sent.
+func afterSend(ms int64) *time.Time {
+	at := time.UnixMilli(sent + ms).UTC()
+	return &at
+}
+
+// completed returns a completed copy of m. It checks that m is not written to, and that an error changes nothing.
+func completed(t *testing.T, p Producer, m *amqp.Message) (*amqp.Message, Stamp, error) {
+	t.Helper()
+	before, own := goamqp.Clone(m), *m
+	s, err := p.Complete(&own, sentAt())
+	require.Equal(t, before, m, "shared parts")
+	if err != nil {
+		require.ErrorAs(t, err, new(*ValueError))
+		require.Equal(t, before, &own, "after an error")
+		require.Zero(t, s)
+	}
+	return &own, s, err
+}
+
+func TestCompleteOfBareMessageIsPrepare(t *testing.T) {
+	for _, peer := range []Peer{{}, Artemis(), ActiveMQ(), RabbitMQ(), ServiceBus(), delaying(DelayRelative), delaying(DelayProperty)} {
+		for _, p := range []Producer{
+			{},
+			{Destination: Topic.Named("a b"), Mode: NonPersistent, Priority: Some[uint8](0), UserID: "ann"},
+			{Destination: Destination{Kind: TemporaryQueue, Address: "t"}, NoMessageID: true, NoTimestamp: true},
+			{TimeToLive: time.Minute, DeliveryDelay: time.Second, WireTTL: Some[uint32](5000)},
+			{TimeToLive: 100 * 24 * time.Hour, DeliveryDelay: time.Second, NoTimestamp: true},
+			{TimeToLive: time.Second, DeliveryDelay: time.Minute},
+			{Priority: Some[uint8](10)},
+		} {
+			for _, m := range []amqp.Message{{}, {Value: "text"}, {Data: [][]byte{{1}}}, {Value: amqp.Null{}}} {
+				p.Peer = peer
+				got, s, err := completed(t, p, &m)
+				want, wantErr := p.Prepare(&m, sentAt())
+				require.Equal(t, wantErr, err, "%+v", p)
+				require.Equal(t, want.MessageID.IsZero(), s.MessageID.IsZero())
+				if !s.MessageID.IsZero() {
+					want.MessageID, m.Properties.MessageID = s.MessageID, s.MessageID.Value()
+				}
+				require.Equal(t, want, s, "%+v", p)
+				require.Equal(t, &m, got, "%+v", p)
+			}
+		}
+	}
+}
+
+func TestCompleteKeepsHeaderAndIdentity(t *testing.T) {
+	m := &amqp.Message{
+		DeliveryTag:           []byte{1},
+		Header:                &amqp.MessageHeader{Priority: 200, DeliveryCount: 2},
+		Properties:            &amqp.MessageProperties{MessageID: uint64(7), UserID: []byte{0xff}, CreationTime: afterSend(-5)},
+		ApplicationProperties: map[string]any{"n": 3, "u": uint(4)},
+		Value:                 "text",
+	}
+	got, s, err := completed(t, Producer{Mode: Persistent, Priority: Some[uint8](1), UserID: "bob", NoMessageID: true, NoTimestamp: true}, m)
+	require.NoError(t, err)
+	m.Annotations = amqp.Annotations{AnnotationMessageKind: int8(5)}
+	assert.Equal(t, m, got)
+	assert.Equal(t, Stamp{Header: Header{Mode: NonPersistent, Priority: Some[uint8](200), DeliveryCount: Some[uint32](2)},
+		MessageID: must(IDFrom(uint64(7))), UserID: "\xff", Timestamp: sent - 5, DeliveryTime: sent - 5}, s)
+}
+
+func TestCompleteDerivesTTLAndExpiry(t *testing.T) {
+	const day, longest = 24 * time.Hour, math.MaxUint32 * time.Millisecond
+	never := afterSend(-sent)
+	for _, c := range []struct {
+		name         string
+		peer         Peer
+		ttl, wantTTL time.Duration
+		expiry, want *time.Time
+	}{
+		{name: "neither", wantTTL: time.Second, want: afterSend(3_600_000)},
+		{name: "ttl", ttl: time.Minute, wantTTL: time.Minute, want: afterSend(60_000)},
+		{name: "part of a millisecond", ttl: 1, wantTTL: time.Millisecond, want: afterSend(1)},
+		{name: "expiry", expiry: afterSend(500), wantTTL: 500 * time.Millisecond, want: afterSend(500)},
+		{name: "expired", expiry: afterSend(-500), wantTTL: time.Millisecond, want: afterSend(-500)},
+		{name: "both", ttl: day, expiry: afterSend(500), wantTTL: day, want: afterSend(500)},
+		{name: "expiry of 0", expiry: never, want: never},
+		{name: "ttl that go-amqp would truncate", ttl: 50 * day, want: afterSend(50 * 86_400_000)},
+		{name: "capped ttl", peer: ServiceBus(), expiry: afterSend(1 << 50), wantTTL: longest, want: afterSend(1 << 50)},
+	} {
+		m := &amqp.Message{Header: &amqp.MessageHeader{TTL: c.ttl}, Properties: &amqp.MessageProperties{AbsoluteExpiryTime: c.expiry}}
+		got, s, err := completed(t, Producer{Peer: c.peer, TimeToLive: time.Hour, WireTTL: Some[uint32](1000)}, m)
+		require.NoError(t, err, c.name)
+		assert.Equal(t, c.wantTTL, got.Header.TTL, c.name)
+		assert.Equal(t, c.want, got.Properties.AbsoluteExpiryTime, c.name)
+		assert.Equal(t, c.want.UnixMilli(), s.Expiration, c.name)
+	}
+}
+
+func TestCompleteKeepsPendingDelay(t *testing.T) {
+	type entries = map[string]any
+	const at, in, enqueue, property = AnnotationDeliveryTime, AnnotationDeliveryDelay, AnnotationEnqueueTime, propertyScheduledDelay
+	for _, c := range []struct {
+		name      string
+		peer      Peer
+		age       int64
+		had, want entries // want is nil if the peer would ignore the delay
+		due       int64
+	}{
+		{"absolute", Artemis(), 0, entries{at: int64(sent + 50)}, entries{at: int64(sent + 50)}, 50},
+		{"another form that is served", Artemis(), 10, entries{in: 50}, entries{in: 50}, 40},
+		{"over", Artemis(), 50, entries{in: 50, at: int64(sent)}, entries{at: int64(sent + 7)}, 7},
+		{"one of two is over", Artemis(), 0, entries{in: 50, at: int64(1)}, entries{in: 50}, 50},
+		{"one of two is served", ServiceBus(), 0, entries{at: int64(sent + 50), enqueue: *afterSend(50)}, entries{at: int64(sent + 50), enqueue: *afterSend(50)}, 50},
+		{"property", delaying(DelayProperty), 0, entries{property: 50}, entries{property: 50}, 50},
+		{"property as text", ActiveMQ(), 0, entries{property: "50", propertyJobID: "mine"}, entries{property: "50"}, 50},
+		{"property that is over", ActiveMQ(), 50, entries{property: 50}, entries{at: int64(sent + 7)}, 7},
+		{"job that would cancel it", ActiveMQ(), 0, entries{in: 50, propertyJobID: "mine"}, entries{in: 50}, 50},
+		{"form that is ignored", Artemis(), 0, entries{enqueue: *afterSend(50)}, nil, 0},
+		{"property that is ignored", Artemis(), 0, entries{property: 50}, nil, 0},
+		{"peer without delays", RabbitMQ(), 0, entries{at: int64(sent + 1)}, nil, 0},
+		{"unknown peer", Peer{}, 0, entries{in: 50}, nil, 0},
+	} {
+		m := &amqp.Message{Annotations: amqp.Annotations{}, ApplicationProperties: entries{}, Properties: &amqp.MessageProperties{CreationTime: afterSend(-c.age)}}
+		for name, value := range c.had {
+			if roleOf(name) == roleNone {
+				m.ApplicationProperties[name] = value
+			} else {
+				m.Annotations[amqp.Symbol(name)] = value
+			}
+		}
+		got, s, err := completed(t, Producer{Peer: c.peer, DeliveryDelay: 7 * time.Millisecond}, m)
+		if c.want == nil {
+			assert.ErrorIs(t, err, ErrUnsupported, c.name)
+			assert.ErrorContains(t, err, "requested by", c.name)
+			continue
+		}
+		require.NoError(t, err, c.name)
+		all := entries{}
+		maps.Copy(all, got.ApplicationProperties)
+		for key, value := range got.Annotations {
+			all[key.(string)] = value
+		}
+		delete(all, AnnotationMessageKind)
+		assert.Equal(t, c.want, all, c.name)
+		assert.Equal(t, sent+c.due, s.DeliveryTime, c.name)
+		assert.Equal(t, c.age+c.due, s.DeliveryDelay, c.name)
+	}
+}
+
+func TestCompleteKeepsAddress(t *testing.T) {
+	for _, c := range []struct {
+		name         string
+		peer         Peer
+		named        Destination
+		to           string
+		stated, want any // the annotation, or false for an error
+	}{
+		{"no destination", Artemis(), Destination{}, "a", nil, nil},
+		{"no destination, stated kind", Artemis(), Destination{}, "a", int8(1), int8(1)},
+		{"exchange", RabbitMQ(), Destination{}, "/exchanges/e/k", nil, nil},
+		{"same", Artemis(), Topic.Named("a"), "a", nil, int8(1)},
+		{"same, temporary", Artemis(), Queue.Named("a"), "a", int8(2), int8(2)},
+		{"same, with a prefix", ActiveMQ(), Topic.Named("a"), "topic://a", nil, int8(1)},
+		{"queue without its prefix", ActiveMQ(), Queue.Named("a"), "a", nil, int8(0)},
+		{"encoded name", RabbitMQ(), Queue.Named("a b"), "/queues/a%20b", nil, int8(0)},
+		{"older format", RabbitMQ(), Queue.Named("a"), "/amq/queue/a", nil, int8(0)},
+		{"another name", Artemis(), Queue.Named("a"), "b", nil, false},
+		{"another kind", Artemis(), Queue.Named("a"), "a", int8(1), false},
+		{"another prefix", ActiveMQ(), Queue.Named("a"), "topic://a", nil, false},
+		{"topic without its prefix", ActiveMQ(), Topic.Named("a"), "a", nil, false},
+		{"another exchange", RabbitMQ(), Topic.Named("k"), "/exchanges/e/k", nil, false},
+	} {
+		m := &amqp.Message{Annotations: amqp.Annotations{AnnotationDestination: c.stated}, Properties: &amqp.MessageProperties{To: &c.to}}
+		got, s, err := completed(t, Producer{Peer: c.peer, Destination: c.named}, m)
+		if c.want == false {
+			assert.ErrorContains(t, err, "(Producer.Destination)", c.name)
+			continue
+		}
+		require.NoError(t, err, c.name)
+		assert.Equal(t, c.to, *got.Properties.To, c.name)
+		assert.Equal(t, c.want, got.Annotations[AnnotationDestination], c.name)
+		assert.Equal(t, c.to, s.Address, c.name)
+		assert.Equal(t, must(Consumer{Peer: c.peer}.View(got, sentAt()).Destination()), s.Destination, c.name)
+	}
+}
+
+func TestCompleteErrors(t *testing.T) {
+	delayed, invalidText := amqp.Annotations{AnnotationDeliveryTime: int64(sent + 2000)}, "\xff"
+	second := &amqp.MessageHeader{TTL: time.Second}
+	for _, c := range []struct {
+		want string
+		p    Producer
+		m    amqp.Message
+	}{
+		{"before the delivery time", Producer{TimeToLive: time.Second}, amqp.Message{Annotations: delayed}},
+		{"before the delivery time", Producer{DeliveryDelay: time.Minute}, amqp.Message{Header: second}},
+		{"header ttl 1000ms: shorter than the delivery delay of 2000ms", Producer{},
+			amqp.Message{Header: second, Annotations: delayed, Properties: &amqp.MessageProperties{AbsoluteExpiryTime: afterSend(5000)}}},
+		{"needs a timestamp", Producer{NoTimestamp: true}, amqp.Message{Annotations: amqp.Annotations{AnnotationDeliveryDelay: 5}}},
+		{"want an integer", Producer{}, amqp.Message{Annotations: amqp.Annotations{AnnotationDeliveryTime: "soon"}}},
+		{"negative", Producer{}, amqp.Message{Header: &amqp.MessageHeader{TTL: -1}}},
+		{"message-id of type int", Producer{}, amqp.Message{Properties: &amqp.MessageProperties{MessageID: 1}}},
+		{"not valid UTF-8", Producer{}, amqp.Message{Properties: &amqp.MessageProperties{To: &invalidText}}},
+		{`application-properties "p"`, Producer{}, amqp.Message{ApplicationProperties: map[string]any{"p": time.Second}}},
+		{"want one of Data", Producer{}, amqp.Message{Data: [][]byte{{}}, Value: 1}},
+	} {
+		c.p.Peer = Artemis()
+		_, _, err := completed(t, c.p, &c.m)
+		assert.ErrorContains(t, err, c.want)
+	}
+	_, err := Producer{}.Complete(nil, sentAt())
+	assert.Equal(t, errNilMessage(), err)
+}
+
+// What a recorded message states stays, at a time when its delay is pending and at one when that is over.
+func TestCompleteFixtures(t *testing.T) {
+	count := 0
+	eachWire(t, func(c golden.Case, wire []byte) {
+		m, err := unmarshal(wire)
+		if err != nil {
+			return
+		}
+		had, _, err := Consumer{}.View(m, sentAt()).Parts()
+		if _, unwritable := (Forwarder{}).Forward(m, sentAt()); err != nil || unwritable != nil {
+			return
+		}
+		for _, now := range []time.Time{time.UnixMilli(max(had.Timestamp, 1)), time.UnixMilli(1 << 50)} {
+			p, own := Producer{Peer: Peer{Delay: DelayAbsolute}, Priority: Some[uint8](7), UserID: "library"}, *m
+			if had.Peer.Delay.written() {
+				p.Peer.Delay = had.Peer.Delay
+			}
+			s, err := p.Complete(&own, now)
+			if err != nil {
+				lives := had.Expiration == 0 || had.Expiration >= had.DeliveryTime
+				if ttl := int64(had.Header.TTL.Or(0)); lives && (ttl == 0 || now.UnixMilli()+ttl >= had.DeliveryTime) {
+					_, refused := p.Prepare(&own, now)
+					assert.Error(t, refused, "%s: only Complete fails: %v", c.At(), err)
+				}
+				continue
+			}
+			count++
+			encoded := must(own.MarshalBinary())
+			raw := parseRaw(t, encoded)
+			require.NotEqual(t, ModeUnset, raw.Header.Mode, c.At())
+			requireStated(t, c.At(), m, must(unmarshal(encoded)), now)
+
+			read, _, err := Consumer{Peer: p.Peer}.View(&own, now).Parts()
+			require.NoError(t, err, c.At())
+			read.Header.Priority = Some(read.Header.Priority.Or(DefaultPriority))
+			if s.Timestamp == 0 { // a reader cannot tell the time of send
+				read.DeliveryTime, read.DeliveryDelay = s.DeliveryTime, s.DeliveryDelay
+			}
+			assert.Equal(t, read, s, c.At())
+
+			again := own
+			assert.Equal(t, s, must(p.Complete(&again, now)), c.At())
+		}
+	})
+	require.Greater(t, count, 2400)
+}
+
+// requireStated checks that got has all that had states, apart from delays that are over and stale properties.
+func requireStated(t *testing.T, where string, had, got *amqp.Message, now time.Time) {
+	t.Helper()
+	same := func(want, got any, what any) {
+		t.Helper()
+		require.Equal(t, must(appendAny(nil, "", want, 0)), must(appendAny(nil, "", got, 0)), "%s: %v", where, what) // also for NaN
+	}
+	header := amqp.MessageHeader{Durable: true, Priority: 7}
+	if had.Header != nil {
+		header = *had.Header
+	}
+	fields := *propertiesOf(had)
+	if header.TTL == 0 && fields.AbsoluteExpiryTime != nil {
+		header.TTL = got.Header.TTL
+	}
+	require.Equal(t, &header, got.Header, where)
+
+	if id := must(IDFrom(fields.MessageID)); id.IsZero() {
+		fields.MessageID = got.Properties.MessageID
+	}
+	if len(fields.UserID) == 0 {
+		fields.UserID = []byte("library")
+	}
+	if created := now; fields.CreationTime == nil {
+		fields.CreationTime = &created
+	}
+	if expiry := now.Add(header.TTL); fields.AbsoluteExpiryTime == nil && header.TTL > 0 {
+		fields.AbsoluteExpiryTime = &expiry
+	}
+	require.Equal(t, &fields, got.Properties, where)
+
+	pending := must(View{Message: had}.DeliveryTime()) > now.UnixMilli()
+	if pending {
+		require.Equal(t, must(View{Message: had}.DeliveryTime()), must(View{Message: got}.DeliveryTime()), where)
+	}
+	for key, value := range had.Annotations {
+		if name, _ := textFrom(key); roleOf(name) != roleKind && roleOf(name) < roleDelay {
+			same(value, got.Annotations[key], key)
+		}
+	}
+	for name, value := range had.ApplicationProperties {
+		if !slices.ContainsFunc(staleInAnySend(), func(p brokerProperty) bool { return p.name == name }) {
+			require.Contains(t, got.ApplicationProperties, name, where)
+			same(value, got.ApplicationProperties[name], name)
+		}
+	}
+	require.Equal(t, bodyOf(had).Kind(), bodyOf(got).Kind(), where)
+	same(had.Value, got.Value, "amqp-value")
+	same(slices.Concat(had.Sequence...), slices.Concat(got.Sequence...), "amqp-sequence")
+	same(slices.Concat(had.Data...), slices.Concat(got.Data...), "data")
+	same(had.DeliveryAnnotations, got.DeliveryAnnotations, "delivery-annotations")
+	same(had.Footer, got.Footer, "footer")
+}
