@@ -99,8 +99,8 @@ func (k *connection) ping(to Destination) bool {
 	s := k.senders[senderKey{to: to}]
 	hasSession := len(k.sessions) < cap(k.sessions) || k.closeIdleSender()
 	k.mu.Unlock()
-	if s != nil && isDone(s.ready) && s.err == nil {
-		if _, midway := s.link.Frames(); midway {
+	if s != nil && s.isAttached() {
+		if _, waiting := s.link.Frames(); waiting {
 			return false
 		}
 	}

@@ -153,7 +153,7 @@ func TestLimitTakesNoMore(t *testing.T) {
 		g.publish("q", numbered("", 20)...)
 		require.NoError(t, <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 5, Held: held}, failFor("2", amqpjms.Permanent(io.EOF))))
 		require.Equal(t, "0 1 3 4", g.handled.String())
-		require.Equal(t, 5, g.frames("disposition", ""))
+		require.Equal(t, 5, g.outcomes(""))
 		require.Len(t, g.stored("q"), 15)
 	})
 }
@@ -206,7 +206,7 @@ func TestBatchOptionErrors(t *testing.T) {
 
 // The broker numbers deliveries by connection, so another consumer leaves a gap in the ids.
 func TestBatchIsAcceptedInOneFrame(t *testing.T) {
-	withRigs(t, map[string]int{"ids in a row": 1, "ids with a gap": 4 + 1}, func(t *testing.T, g *rig, frames int) {
+	withRigs(t, map[string]int{"ids in a row": 1, "ids with a gap": 2 + 1}, func(t *testing.T, g *rig, frames int) {
 		g.dial()
 		g.consume(fromQueue("other"), nil, nil)
 		ended := g.consumeBatches(amqpjms.ConsumeOptions{Limit: 4}, nil)

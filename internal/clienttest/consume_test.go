@@ -42,7 +42,7 @@ func TestClientConsumeRetriesWhileGroupWaits(t *testing.T) {
 		require.NoError(t, <-ended)
 		require.Equal(t, "b/1 none a/1 a/2", g.handled.String())
 		require.Equal(t, 7+29, strings.Count(g.logs.String(), "database is down"), "7 pauses take 12.7 s, and the others 10 s each")
-		require.Equal(t, 4, g.frames("disposition", string(amqptest.Accepted())))
+		require.Equal(t, 4, g.outcomes(string(amqptest.Accepted())))
 		require.Empty(t, g.stored("q"))
 	})
 }

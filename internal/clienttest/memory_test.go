@@ -149,7 +149,7 @@ func TestIdleClientKeepsNoLargeBuffer(t *testing.T) {
 	})
 }
 
-func TestSenderStaysWhileItsBufferIsNeededOrSmall(t *testing.T) {
+func TestSenderStaysAfterLargeMessages(t *testing.T) {
 	type flow struct {
 		size  int
 		pause time.Duration
@@ -167,7 +167,7 @@ func TestSenderStaysWhileItsBufferIsNeededOrSmall(t *testing.T) {
 	})
 }
 
-func TestSmallMessagesKeepNoLargeBuffer(t *testing.T) {
+func TestSmallMessagesFollowALargeOneOnItsLink(t *testing.T) {
 	withRigs(t, map[string]int{"many sessions": 0, "one for senders": 2}, func(t *testing.T, g *rig, sessions int) {
 		g.broker.Sessions = sessions
 		g.dial()
@@ -177,7 +177,7 @@ func TestSmallMessagesKeepNoLargeBuffer(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 			require.NoError(t, g.sendText("q", strconv.Itoa(i)))
 		}
-		require.Equal(t, 2, g.frames("attach", ""))
+		require.Equal(t, 1, g.frames("attach", ""))
 		stored := g.stored("q")[1:]
 		require.Len(t, stored, count)
 		for i, m := range stored {
@@ -186,7 +186,7 @@ func TestSmallMessagesKeepNoLargeBuffer(t *testing.T) {
 	})
 }
 
-func TestSenderRetiresAfterItsLastMessage(t *testing.T) {
+func TestBlockedMessageOutlastsSweeps(t *testing.T) {
 	withRigs(t, map[string]func(*amqptest.Broker, string){
 		"no credit": (*amqptest.Broker).TakeCredit, "no window": (*amqptest.Broker).TakeWindow,
 	}, func(t *testing.T, g *rig, block func(*amqptest.Broker, string)) {
@@ -200,7 +200,7 @@ func TestSenderRetiresAfterItsLastMessage(t *testing.T) {
 		require.Equal(t, ends, g.frames("end", ""))
 		g.broker.Unblock("q")
 		require.NoError(t, <-sent)
-		require.Equal(t, ends+1, g.frames("end", ""))
+		require.Equal(t, ends, g.frames("end", ""))
 	})
 }
 
@@ -216,7 +216,7 @@ func TestAbandonedMessageOutlastsSweeps(t *testing.T) {
 		requireFate(t, err, amqpjms.ErrOutcomeUnknown)
 		time.Sleep(time.Minute)
 		require.Len(t, g.stored("q"), 2)
-		require.Equal(t, ends+1, g.frames("end", ""))
+		require.Equal(t, ends, g.frames("end", ""))
 	})
 }
 
@@ -229,7 +229,5 @@ func TestSteadyFlowOverManyQueuesKeepsItsLinks(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 		}
 		require.Equal(t, queues, g.frames("attach", ""))
-		time.Sleep(6 * time.Second)
-		require.GreaterOrEqual(t, g.frames("end", ""), queues-32, "2 MiB are the buffers of 32 links")
 	})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/amqpjms/amqpjms/internal/wire"
 	"github.com/stretchr/testify/require"
 )
 
@@ -142,6 +143,23 @@ func (g *rig) frames(name, part string) (n int) {
 	for _, f := range g.broker.Frames() {
 		if f.Name == name && bytes.Contains(f.Body, []byte(part)) {
 			n++
+		}
+	}
+	return n
+}
+
+// outcomes is like frames for dispositions, but counts each delivery of a range.
+func (g *rig) outcomes(part string) (n int) {
+	synctest.Wait()
+	for _, f := range g.broker.Frames() {
+		if f.Name == "disposition" && bytes.Contains(f.Body, []byte(part)) {
+			r := wire.NewReader(f.Body)
+			r.Descriptor()
+			r.List()
+			r.SkipN(1) // the role
+			first := r.Uint()
+			n += int(r.Uint()-first) + 1
+			require.Nil(g.t, r.Err())
 		}
 	}
 	return n

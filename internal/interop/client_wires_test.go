@@ -25,7 +25,7 @@ type rawSender struct {
 	site   *site
 	to     node
 	conn   *transport.Conn
-	sender *amqp.Sender
+	sender *transport.Link
 }
 
 func (r *rawSender) send(t *testing.T, encoded []byte) error {
@@ -37,9 +37,11 @@ func (r *rawSender) send(t *testing.T, encoded []byte) error {
 		require.NoError(t, err)
 		session, err := conn.NewSession(patiently(t), nil)
 		require.NoError(t, err)
-		r.sender = (&client{broker: r.site.broker, session: session}).senderTo(t, r.to, false)
+		var follow func()
+		r.sender, follow = r.conn.Sender((&client{broker: r.site.broker, session: session}).senderTo(t, r.to, false))
+		go follow()
 	}
-	err := sendWithin(t, patience, r.sender, amqp.NewMessage(encoded))
+	err := startTransfer(r.sender, encoded).accepted(patiently(t))
 	if err != nil {
 		r.conn.Abort()
 		r.sender = nil

@@ -5,6 +5,7 @@ package interop
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"strings"
 	"testing"
@@ -23,7 +24,8 @@ const smallQueueBytes = 100_000
 type openTransaction struct {
 	conn                *amqp.Conn
 	sessions            []*amqp.Session
-	coordinator, sender *amqp.Sender
+	coordinating        *amqp.Sender
+	coordinator, sender *transport.Link
 }
 
 // declare starts a transaction that sends to a queue.
@@ -34,32 +36,64 @@ func (c *client) declare(t *testing.T, to node) *openTransaction {
 	require.NoError(t, err)
 	wrapped := transport.Wrap(socket, maxFrame, maxFrame)
 	t.Cleanup(wrapped.Abort)
-	tx.conn, err = amqp.NewConn(ctx, wrapped, &amqp.ConnOptions{SASLType: c.broker.sasl(), MaxFrameSize: maxFrame + transport.Overhead})
+	tx.conn, err = amqp.NewConn(ctx, wrapped, &amqp.ConnOptions{SASLType: c.broker.sasl(), MaxFrameSize: maxFrame})
 	require.NoError(t, err)
-	attach := func(address string, o amqp.SenderOptions) *amqp.Sender {
+	attach := func(address string, o amqp.SenderOptions) (*amqp.Sender, *transport.Link) {
 		session, err := tx.conn.NewSession(ctx, nil)
 		require.NoError(t, err)
 		tx.sessions = append(tx.sessions, session)
 		sender, err := session.NewSender(ctx, address, &o)
 		require.NoError(t, err)
-		return sender
+		link, follow := wrapped.Sender(sender)
+		go follow()
+		return sender, link
 	}
 	name, done := wrapped.Coordinate()
 	defer done()
-	tx.coordinator = attach("", amqp.SenderOptions{Name: name})
-	tx.sender = attach(c.broker.address(t, to.destination), amqp.SenderOptions{TargetCapabilities: c.broker.kindCapabilities(amqpjms.Queue)})
-	require.NoError(t, tx.coordinator.Send(ctx, amqp.NewMessage(transport.Declare()), nil))
-	wrapped.Link(tx.sender.LinkName()).Enlist(wrapped.Link(name).Declared())
+	tx.coordinating, tx.coordinator = attach("", amqp.SenderOptions{Name: name})
+	_, tx.sender = attach(c.broker.address(t, to.destination), amqp.SenderOptions{TargetCapabilities: c.broker.kindCapabilities(amqpjms.Queue)})
+	require.NoError(t, startTransfer(tx.coordinator, transport.Declare()).accepted(ctx))
+	tx.sender.Enlist(tx.coordinator.Declared())
 	return tx
 }
 
 // send transfers a text of some size, and does not wait for its outcome.
-func (tx *openTransaction) send(t *testing.T, size int) *amqp.SendReceipt {
+func (tx *openTransaction) send(t *testing.T, size int) rawTransfer {
 	encoded, err := text(strings.Repeat("x", size)).MarshalBinary()
 	require.NoError(t, err)
-	receipt, err := tx.sender.SendWithReceipt(patiently(t), amqp.NewMessage(encoded), nil)
-	require.NoError(t, err)
-	return &receipt
+	return startTransfer(tx.sender, encoded)
+}
+
+// A rawTransfer is a message that a test has passed to the transport.
+type rawTransfer struct {
+	*transport.Transfer
+	wake chan struct{}
+}
+
+func startTransfer(link *transport.Link, encoded []byte) rawTransfer {
+	wake := make(chan struct{}, 1)
+	return rawTransfer{link.Send(encoded, wake), wake}
+}
+
+// Wait returns the peer's outcome.
+func (r rawTransfer) Wait(ctx context.Context) (amqp.DeliveryState, error) {
+	for !r.Done() {
+		select {
+		case <-r.wake:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return r.State, r.Err
+}
+
+// accepted returns an error unless the peer accepts the message.
+func (r rawTransfer) accepted(ctx context.Context) error {
+	state, err := r.Wait(ctx)
+	if _, ok := state.(*amqp.StateAccepted); !ok && err == nil {
+		return fmt.Errorf("not accepted: %v", state)
+	}
+	return err
 }
 
 // By the specification, the end of a coordinator's link rolls back its transactions [amqp 4.2]. These
@@ -72,7 +106,7 @@ func TestBrokersKeepOpenTransactionUntilConnectionEnds(t *testing.T) {
 		state, err := tx.send(t, smallQueueBytes).Wait(ctx)
 		require.NoError(t, err)
 		require.IsType(t, &amqp.StateAccepted{}, state)
-		require.NoError(t, errors.Join(tx.coordinator.Close(ctx), tx.sessions[0].Close(ctx), tx.sessions[1].Close(ctx)))
+		require.NoError(t, errors.Join(tx.coordinating.Close(ctx), tx.sessions[0].Close(ctx), tx.sessions[1].Close(ctx)))
 
 		_, err = other.Send(limitedTo(t, 2*time.Second), small.producer(), amqpjms.NewText("blocked"))
 		require.ErrorIs(t, err, context.DeadlineExceeded)
@@ -90,7 +124,7 @@ func TestClassicRejectsTransactedSendThatWaitedForRoom(t *testing.T) {
 	other.sendTexts(t, small, strings.Repeat("x", smallQueueBytes))
 	tx := s.declare(t, small)
 	waiting := tx.send(t, 1)
-	require.NoError(t, tx.coordinator.Send(patiently(t), amqp.NewMessage(transport.Declare()), nil), "a round trip behind the transfer")
+	require.NoError(t, startTransfer(tx.coordinator, transport.Declare()).accepted(patiently(t)), "a round trip behind the transfer")
 
 	other.mailbox(t, small.consumer())
 	state, err := waiting.Wait(patiently(t))

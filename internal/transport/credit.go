@@ -1,0 +1,99 @@
+package transport
+
+import "context"
+
+// crediting is the credit of a receiver [amqp 2.6.7]. Conn.mu guards it.
+type crediting struct {
+	received    uint32 // messages
+	count       uint32 // the delivery-count, which the peer can also advance without messages
+	credit      int64  // issued, and not used by messages
+	limit       uint32 // the delivery-count at which the peer has to stop, by the last flow to it
+	withdrawing bool   // WithdrawCredit has had no answer
+	drain       drain
+}
+
+// A drain is the last call of [Link.Drain] that sent a flow.
+type drain struct {
+	open, answered, last bool
+	received             uint32 // when it was sent
+}
+
+// IssueCredit lets the peer send n more messages.
+func (l *Link) IssueCredit(n uint32) {
+	l.conn.mu.Lock()
+	defer l.conn.mu.Unlock()
+	l.credit += int64(n)
+	l.conn.writeFlow(l.session, l)
+}
+
+// WithdrawCredit takes back all credit, and waits for the peer to confirm that.
+func (l *Link) WithdrawCredit(ctx context.Context) error {
+	l.conn.mu.Lock()
+	defer l.conn.mu.Unlock()
+	l.credit, l.withdrawing = 0, true
+	l.conn.writeFlow(l.session, l)
+	return l.await(ctx, func() bool { return !l.withdrawing })
+}
+
+// Drain asks the peer to send what it has, and to use up the rest of the credit.
+//
+// The caller says how many messages it has taken from the link. If more have come, or no credit is left,
+// Drain does nothing and returns false. Otherwise the caller must issue no credit until the peer has answered,
+// or messages have used up the credit.
+//
+// The answer restores the credit, unless last is set and no message came before it.
+func (l *Link) Drain(taken uint32, last bool) bool {
+	l.conn.mu.Lock()
+	defer l.conn.mu.Unlock()
+	if l.sealed || l.received != taken || !l.hasCredit() {
+		return false
+	}
+	l.drain = drain{open: true, last: last, received: l.received}
+	l.conn.writeFlow(l.session, l)
+	return true
+}
+
+// Drained reports whether the peer has answered the last Drain, and whether it has sent no message
+// since that call. If messages use up the credit, there is no answer.
+func (l *Link) Drained() (answered, empty bool) {
+	l.conn.mu.Lock()
+	defer l.conn.mu.Unlock()
+	return l.drain.answered, l.drain.answered && l.drain.received == l.received
+}
+
+// hasCredit reports whether the peer may send another message.
+func (r *crediting) hasCredit() bool { return int32(r.limit-r.count) > 0 }
+
+// useCredit counts a delivery that is complete or aborted.
+func (r *crediting) useCredit() { r.received, r.count, r.credit = r.received+1, r.count+1, r.credit-1 }
+
+// offerCredit returns the fields of the next flow to the peer. That flow does not call off a drain.
+func (r *crediting) offerCredit() (count uint32, credit int64, drain bool) {
+	r.drain.open = r.drain.open && r.hasCredit()
+	r.limit = r.count + uint32(max(r.credit, 0))
+	return r.count, r.credit, r.drain.open || r.withdrawing
+}
+
+// followCount notes the credit that the peer has used up without messages, and reports whether to issue it
+// again. Conn.mu is held.
+func (l *Link) followCount(f *frame) (restore bool) {
+	if l.withdrawing && f.flag(flowDrain) {
+		l.withdrawing = false
+		l.wake()
+	}
+	count := l.count
+	if l.partial != nil { // which the peer may have counted already
+		count++
+	}
+	ahead := f.number(flowCount, count) - count
+	if int32(ahead) <= 0 {
+		return false
+	}
+	l.count += ahead
+	if d := &l.drain; d.open && !l.hasCredit() {
+		if d.open, d.answered = false, true; d.last && d.received == l.received {
+			l.credit = 0
+		}
+	}
+	return l.credit > 0
+}
