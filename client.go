@@ -248,3 +248,19 @@ func isCondition(err error, conditions ...amqp.ErrCond) bool {
 	var remote *amqp.Error
 	return errors.As(err, &remote) && slices.Contains(conditions, remote.Condition)
 }
+
+// outlast returns a child of parent that also ends a while after another context has ended.
+func outlast(parent, other context.Context, by time.Duration) (context.Context, func()) {
+	ctx, cancel := context.WithCancel(parent)
+	stop := context.AfterFunc(other, func() {
+		select {
+		case <-time.After(by):
+			cancel()
+		case <-ctx.Done():
+		}
+	})
+	return ctx, func() {
+		stop()
+		cancel()
+	}
+}
