@@ -52,7 +52,10 @@ func (b *Broker) Unblock(address string) {
 func (b *Broker) TakeCredit(address string) { b.restrict(address, protocol.OpenWindow, 0) }
 
 // TakeWindow is like TakeCredit for the windows of their sessions.
-func (b *Broker) TakeWindow(address string) { b.restrict(address, 0, window) }
+func (b *Broker) TakeWindow(address string) { b.LimitWindow(address, 0) }
+
+// LimitWindow lets the sessions of the senders of an address have so many transfer frames since they began.
+func (b *Broker) LimitWindow(address string, frames uint32) { b.restrict(address, frames, window) }
 
 // Grant gives the senders of an address credit for n messages, and no more after those.
 func (b *Broker) Grant(address string, n int) {
