@@ -18,13 +18,16 @@ type record struct {
 	deadLetters int  // how often the dead-letter queue has
 
 	// Its time in the queue.
-	previous   *message         // the one before it in its group
-	holder     *receiver        // the one that has it now, or nil
-	returnedBy *receiver        // the last one that gave it back, or nil
-	ahead      bool             // it went to a receiver that lacked an earlier one of its group
-	splitFor   []*receiver      // those that had it in a commit which the scheduler then rejected
-	left       bool             // it is no longer in the queue
-	outcome    protocol.Outcome // the one with which it has left
+	previous      *message         // the one before it in its group
+	holder        *receiver        // the one that has it now, or nil
+	returnedBy    *receiver        // the last one that gave it back, or nil
+	ahead         bool             // it went to a receiver that lacked an earlier one of its group
+	splitFor      []*receiver      // those that had it in a commit which the scheduler then rejected
+	missedCommits int              // those that went ahead without it, as the broker had closed its link
+	charges       []exception      // the reasons for the deliveries that it has used up
+	wasted        int              // deliveries that it has used up without a reason
+	left          bool             // it is no longer in the queue
+	outcome       protocol.Outcome // the one with which it has left
 
 	// Its handlers.
 	runs, failed int
@@ -43,7 +46,7 @@ func (m *message) noteFailure(err error) {
 // A queueRecord is what has happened to a queue at any time.
 type queueRecord struct {
 	wasShared   bool // it had several receivers at once
-	lostLink    bool // a receiver has ended with its connection
+	lostLink    bool // a receiver has ended with its connection, or the broker has closed it
 	rolledBack  bool // a transaction has given inputs back
 	partlyTaken bool // a job that could take no more has given messages back, behind others that had returned
 	takenAtStop bool // likewise for a job whose first message of any group came while it stopped

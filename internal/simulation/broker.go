@@ -27,12 +27,16 @@ type connection struct {
 	senders      map[*protocol.Link]*sender
 	receivers    map[*protocol.Link]*receiver
 	transactions map[string]*transaction
+	closed       map[*protocol.Link]bool // by the broker
+	windows      map[int]*session        // by channel, if the broker limits them
 }
 
 func (w *world) accept(s *socket) *connection {
-	c := &connection{world: w, socket: s, senders: map[*protocol.Link]*sender{}, receivers: map[*protocol.Link]*receiver{}, transactions: map[string]*transaction{}}
+	c := &connection{world: w, socket: s, senders: map[*protocol.Link]*sender{}, receivers: map[*protocol.Link]*receiver{}, transactions: map[string]*transaction{},
+		closed: map[*protocol.Link]bool{}, windows: map[int]*session{}}
 	c.protocol = protocol.NewConn(c, func(f protocol.Frame) {
 		if c.isOpen() {
+			c.stateWindow(f)
 			s.down.write(f)
 		}
 	})
@@ -59,6 +63,7 @@ func (c *connection) beat(every time.Duration) {
 }
 
 func (c *connection) receive(f protocol.Frame) {
+	c.countIncoming(f)
 	err := c.protocol.Receive(f)
 	if err != nil && !errors.Is(err, io.EOF) {
 		c.fail(workEnds, nil, "%s is dropped: %v", c.socket.name, err)
@@ -76,7 +81,7 @@ func (c *connection) end(why string) {
 	}
 	c.event("", "the broker lets go of %s, as %s", c.socket.name, why)
 	delete(c.connections, c)
-	c.socket.client.lostConnection = c.socket.client.lostConnection || why != closedCleanly
+	c.socket.client.hadLoss = c.socket.client.hadLoss || why != closedCleanly
 	c.socket.up.sever()
 	c.socket.down.close()
 	for _, t := range c.transactions {
@@ -146,7 +151,7 @@ func (c *connection) Flow(l *protocol.Link, drain bool) {
 func (c *connection) Transfer(l *protocol.Link, t protocol.Transfer) {
 	if l.Coordinator {
 		c.control(l, t)
-	} else {
+	} else if !l.Detached() {
 		c.senders[l].take(t)
 	}
 }
@@ -158,13 +163,15 @@ func (c *connection) Disposition(l *protocol.Link, deliveries []uint32, s protoc
 }
 
 func (c *connection) Detach(l *protocol.Link, _ bool) {
+	defer delete(c.receivers, l)
+	defer delete(c.senders, l)
 	switch {
+	case c.closed[l]: // only now has the Client surely heard of that
+		c.socket.client.disturb(0)
 	case l.Receiver:
 		c.receivers[l].leave()
-		delete(c.receivers, l)
 	case !l.Coordinator:
 		c.senders[l].leave()
-		delete(c.senders, l)
 	case !c.habits.rollsBackLate:
 		for _, t := range c.transactions {
 			if t.coordinator == l {

@@ -38,6 +38,7 @@ type entry struct {
 	bytes   int
 	place   int
 	returns int      // that count as deliveries
+	turn    int      // of its first delivery to the receiver that has it
 	arrival *arrival // nil for a message of the backlog
 }
 
@@ -80,10 +81,12 @@ func (q *queue) remove(e *entry) {
 	q.bytes -= e.bytes
 }
 
-// takeBack makes a message that was delivered ready again.
-func (q *queue) takeBack(e *entry, failed bool) {
-	if failed || q.habits.countsReleases {
-		e.returns++
+// takeBack makes a message that was delivered ready again, unless that was its last delivery.
+func (q *queue) takeBack(e *entry) {
+	if q.kind == input && q.deliveryLimit > 0 && e.returns >= q.deliveryLimit {
+		q.judgeDropped(e.message)
+		q.remove(e)
+		return
 	}
 	if q.habits.returnsBehind {
 		q.places++
@@ -95,6 +98,11 @@ func (q *queue) takeBack(e *entry, failed bool) {
 
 // dispatch gives the ready messages in turn to the receivers that have credit.
 func (q *queue) dispatch() {
+	for _, r := range q.receivers {
+		for ; len(r.kept) > 0 && r.hasCredit(); r.kept = r.kept[1:] {
+			r.deliver(r.kept[0])
+		}
+	}
 	for i := 0; i < len(q.ready) && slices.ContainsFunc(q.receivers, (*receiver).hasCredit); {
 		e := q.ready[i]
 		k := slices.IndexFunc(q.receivers, func(r *receiver) bool { return r.hasCredit() && q.mayGive(r, e) })
@@ -107,6 +115,7 @@ func (q *queue) dispatch() {
 		if e.group != "" && q.habits.assignsGroups {
 			q.owners[e.group] = r
 		}
+		e.turn = q.number()
 		r.deliver(e)
 	}
 }

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -12,18 +13,21 @@ import (
 // A receiver is the broker's end of a link on which a Client consumes.
 type receiver struct {
 	*world
-	conn      *connection
-	link      *protocol.Link
-	queue     *queue
-	job       *job // nil for the replies to a Request
-	unsettled map[uint32]*entry
-	mostHeld  int // of them
+	conn       *connection
+	link       *protocol.Link
+	queue      *queue
+	job        *job // nil for the replies to a Request
+	unsettled  map[uint32]*entry
+	mostHeld   int               // of them
+	kept       []*entry          // those that have returned, and wait for its credit
+	takenBack  map[uint32]*entry // those that were unsettled when the broker closed the link
+	sawRefusal bool              // of a commit with some of its messages
 
 	firstGroupAt time.Duration // when the first message with a group reaches its Client, or 0
 }
 
 func (q *queue) addReceiver(c *connection, l *protocol.Link) *receiver {
-	r := &receiver{q.world, c, l, q, c.socket.client.jobs[l.Properties[jobProperty]], map[uint32]*entry{}, 0, 0}
+	r := &receiver{world: q.world, conn: c, link: l, queue: q, job: c.socket.client.jobs[l.Properties[jobProperty]], unsettled: map[uint32]*entry{}}
 	if q.receivers = append(q.receivers, r); r.job != nil {
 		q.event("", "%s attaches to %s on %s", r.job.name, q.name, c.socket.name)
 		q.wasShared = q.wasShared || len(q.receivers) > 1
@@ -32,6 +36,9 @@ func (q *queue) addReceiver(c *connection, l *protocol.Link) *receiver {
 }
 
 func (r *receiver) hasCredit() bool { return r.link.Credit() > 0 }
+
+// wasLost reports whether the link has ended without the Client's doing.
+func (r *receiver) wasLost() bool { return !r.conn.isOpen() || r.conn.closed[r.link] }
 
 func (r *receiver) deliver(e *entry) {
 	header := e.raw.Header
@@ -61,7 +68,7 @@ func (r *receiver) drain() {
 }
 
 func (r *receiver) settle(delivery uint32, s protocol.State) {
-	e := r.unsettled[delivery]
+	e := cmp.Or(r.unsettled[delivery], r.takenBack[delivery])
 	if e == nil {
 		return
 	}
@@ -78,11 +85,12 @@ func (r *receiver) obey(delivery uint32, s protocol.State) {
 	if e := r.unsettled[delivery]; e != nil && r.job != nil {
 		r.job.noteResult(e.message, s)
 	}
-	r.conclude(delivery, s)
+	r.conclude(delivery, s, true)
 }
 
-// conclude gives an outcome its effect, unless the link has given the message back.
-func (r *receiver) conclude(delivery uint32, s protocol.State) {
+// conclude gives an outcome its effect, unless the link has given the message back. chosen says
+// that the outcome is the Client's.
+func (r *receiver) conclude(delivery uint32, s protocol.State, chosen bool) {
 	e, q := r.unsettled[delivery], r.queue
 	if e == nil {
 		return
@@ -98,9 +106,21 @@ func (r *receiver) conclude(delivery uint32, s protocol.State) {
 	case final:
 		q.remove(e)
 	default:
-		r.noteReturn(r, e)
-		q.takeBack(e, s.Failed || s.Outcome == protocol.Rejected)
+		if s.Failed || s.Outcome == protocol.Rejected || r.habits.countsReleases {
+			r.noteCharge(r, e, s, chosen)
+			e.returns++
+		}
+		if r.habits.keepsReturned {
+			r.kept = append(r.kept, e)
+		} else {
+			r.giveBack(e)
+		}
 	}
+}
+
+func (r *receiver) giveBack(e *entry) {
+	r.noteReturn(r, e)
+	r.queue.takeBack(e)
 }
 
 // passOn gives the sender of a direct message an outcome.
@@ -117,11 +137,17 @@ func (r *receiver) leave() {
 	maps.DeleteFunc(q.owners, func(_ string, owner *receiver) bool { return owner == r })
 	if r.job != nil {
 		r.event("", "%s has left %s, with %d messages unsettled", r.job.name, r.conn.socket.name, len(r.unsettled))
-		q.lostLink = q.lostLink || !r.conn.isOpen()
+		q.lostLink = q.lostLink || r.wasLost()
 	}
+	counts := !r.habits.countsSomeLosses || r.chance.oneIn(2)
 	for _, delivery := range slices.Sorted(maps.Keys(r.unsettled)) {
-		r.conclude(delivery, protocol.State{Outcome: protocol.Modified, Failed: true})
+		r.conclude(delivery, protocol.State{Outcome: protocol.Modified, Failed: counts}, false)
 	}
+	slices.SortFunc(r.kept, func(a, b *entry) int { return a.turn - b.turn })
+	for _, e := range r.kept {
+		r.giveBack(e)
+	}
+	r.kept = nil
 	switch {
 	case q.kind == temporary:
 		q.deleted = true

@@ -139,5 +139,7 @@ func (a *arrival) answer(s protocol.State) {
 	if s.Outcome != protocol.Accepted {
 		a.queue.event(a.entry.label, "the broker answers %s with %v %s", a.entry.label, s.Outcome, s.Condition)
 	}
-	a.link.Settle(a.delivery, s.Encode())
+	if !a.link.Detached() {
+		a.link.Settle(a.delivery, s.Encode())
+	}
 }

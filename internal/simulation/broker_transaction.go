@@ -55,6 +55,9 @@ func (t *transaction) post(a *arrival) {
 func (t *transaction) commit() protocol.State {
 	if slices.ContainsFunc(t.posted, func(a *arrival) bool { return a.queue.kind == unstorable }) {
 		t.end("is refused")
+		for _, r := range t.retired {
+			r.sawRefusal = true
+		}
 		t.giveBack()
 		return protocol.State{Outcome: protocol.Rejected, Condition: "amqp:transaction:rollback"}
 	}
@@ -63,6 +66,9 @@ func (t *transaction) commit() protocol.State {
 	for _, r := range t.retired {
 		if e := r.unsettled[r.delivery]; e != nil && splits {
 			e.splitFor = append(e.splitFor, r.receiver)
+		}
+		if e := r.takenBack[r.delivery]; e != nil {
+			e.missedCommits++
 		}
 	}
 	for _, a := range t.posted {
@@ -101,7 +107,7 @@ func (t *transaction) giveBack() {
 	for _, r := range t.retired {
 		if t.isOpen() {
 			r.queue.rolledBack = true
-			r.conclude(r.delivery, protocol.State{Outcome: protocol.Modified, Failed: true})
+			r.conclude(r.delivery, protocol.State{Outcome: protocol.Modified, Failed: true}, false)
 		}
 	}
 }

@@ -23,7 +23,7 @@ type client struct {
 	unreachableUntil time.Duration
 	stoppedAt        time.Duration
 	disturbedUntil   time.Duration
-	lostConnection   bool // at any time, without a close
+	hadLoss          bool // of a connection without a close, or of a receiver that the broker has closed
 
 	jobs                   map[string]*job // by name
 	callsLeft              int

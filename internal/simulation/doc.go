@@ -12,12 +12,12 @@
 //
 // Read the files in this order:
 //
-//	scenario.go   what a seed decides; scenario_choose.go and scenario_work.go decide it
+//	scenario.go   what a seed decides; the other scenario*.go decide it
 //	world.go      one run of a scenario, and the one lock that guards all of it
 //	client*.go    the programs: they call a Client, and report its results to the judge
 //	network*.go   sockets with a delay, a bandwidth and a bounded buffer, and their faults
 //	habits.go     how the products differ, and the evidence for each habit
-//	broker*.go    queues and transactions, on the frames of internal/amqptest/protocol
+//	broker*.go    queues, transactions and limits, on the frames of internal/amqptest/protocol
 //	books*.go     what has happened to each message, queue and call of Consume
 //	judge*.go     the five rules, which judge.go lists
 //	exceptions.go what the judge allows because the manual says so
@@ -28,5 +28,5 @@
 // "A2" is the Client that replaces "A1", "A2/3" is its third connection, and a job is a call of Consume.
 //
 // There is one broker, which never crashes. No scenario has subscriptions, browsers, pre-settled messages,
-// delays, expiry, or a link that the broker closes; internal/clienttest has scripted tests for those.
+// delays, expiry, or a session or coordinator that the broker ends; internal/clienttest has scripted tests for those.
 package simulation

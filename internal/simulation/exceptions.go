@@ -16,8 +16,13 @@ const (
 	// Rule 2.
 	handlerSendsAgain      exception = "A handler that sends and then loses its connection runs again, and sends again"
 	scheduleRepeatsOutputs exception = "If the rejection is lost, or another process gets the input, its outputs can appear more than once."
+	commitMissesInputs     exception = "it may commit the outputs and still deliver the inputs again"
 
 	// Rule 3.
+	handingBackCounts        exception = "The broker's delivery limit bypasses `DeadLetter`, and [may delete the message]"
+	lossCounts               exception = "A lost connection, or a link that the broker closes, can cost each held message a delivery."
+	stopCounts               exception = "a restart can use up a delivery of each message that it holds"
+	refusalCounts            exception = "A refused commit costs each of its messages a delivery."
 	transactionNeedsSessions exception = "`Transact` fails if the Client's consumers leave too few"
 	scheduleIsGivenUp        exception = "So `ConsumeTx` commits an input with such an output alone, and gives it up after one rejection."
 	othersTakeRoom           exception = "The Client cannot see the uncommitted messages of other Clients."
@@ -33,7 +38,8 @@ const (
 	outputsFollowDelivery exception = "A group's outputs follow the order in which the broker delivers its inputs"
 
 	// Rule 5.
-	emptyNeedsAnswer exception = "The call fails if the broker sends neither an answer nor a whole message for 15 s."
+	closedSenderKeepsSession exception = "If the broker closes an idle sending link, its session stays open until the Client sends there again or needs the session."
+	emptyNeedsAnswer         exception = "The call fails if the broker sends neither an answer nor a whole message for 15 s."
 )
 
 // allows returns applies, and notes an exception that applies.

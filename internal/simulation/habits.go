@@ -2,7 +2,10 @@ package simulation
 
 // habits are the ways in which a product differs from the others, or from the specification. Each names
 // the test of internal/interop that shows it on the real product. "Dispatch" means that it was seen on
-// Qpid Dispatch 1.19, which those tests cannot start.
+// Qpid Dispatch 1.19, which those tests cannot start. A few name the product's source.
+//
+// Each product may also close a single link (TestClientStatusShowsDeletedQueue; onConsumerControl in
+// Classic's AmqpSender.java).
 type habits struct {
 	name             string
 	product, version string // as its open states them
@@ -24,6 +27,22 @@ type habits struct {
 
 	// A release counts as a delivery, and first-acquirer tells a new message (TestWindowCleanRestartsLoseNothing).
 	countsReleases bool
+
+	// A message that is released, handed back or rolled back stays with its link until that ends, and is
+	// delivered there again (settle and rollback in Classic's AmqpSender.java).
+	keepsReturned bool
+
+	// The end of a link counts as a delivery of its messages only sometimes (TestWindowCrashGivesUpOnlyItsCause;
+	// updateDeliveryCountForCanceledRef in Artemis's ServerConsumerImpl.java).
+	countsSomeLosses bool
+
+	// By default it drops a message that returns after so many deliveries; 0 for never
+	// (TestRedeliverEndsAtTheLimitOfArtemis, TestWindowCrashGivesUpOnlyItsCause).
+	defaultLimit int
+
+	// A session takes a limited number of frames ahead, and none during an alarm
+	// (TestClientWaitsForMemoryAlarm; conserve_resources in RabbitMQ's rabbit_amqp_session.erl).
+	closesWindows bool
 
 	// A rejected message comes again at once (TestClientPacesRejections).
 	requeuesRejected bool
@@ -93,13 +112,14 @@ func (h habits) keepsTransactions() bool { return !h.lacksTransactions && !h.ign
 
 func artemis() habits {
 	return habits{name: "Artemis", product: "apache-activemq-artemis", sessions: 65536, whenFull: withholdsCredit,
-		uniqueIDs: true, selects: true, assignsGroups: true, ignoresEmptyDrain: true, rollsBackLate: true, countsUncommitted: true}
+		uniqueIDs: true, selects: true, assignsGroups: true, ignoresEmptyDrain: true, rollsBackLate: true, countsUncommitted: true,
+		countsSomeLosses: true, defaultLimit: 10}
 }
 
 func classic() habits {
 	return habits{name: "Classic", product: "ActiveMQ", sessions: 32768, whenFull: holdsTransfers,
 		uniqueIDs: true, selects: true, assignsGroups: true, ignoresEmptyDrain: true, rollsBackLate: true, countsUncommitted: true,
-		returnsBehind: true, schedulesAfterCommit: true}
+		returnsBehind: true, keepsReturned: true, schedulesAfterCommit: true}
 }
 
 func brokerJ() habits {
@@ -107,10 +127,11 @@ func brokerJ() habits {
 		uniqueIDs: true, selects: true, assignsGroups: true, requeuesRejected: true}
 }
 
-// rabbitMQ has quorum queues, without a limit of deliveries.
+// rabbitMQ has quorum queues.
 func rabbitMQ() habits {
 	return habits{name: "RabbitMQ", product: "RabbitMQ", version: "4.2.5", sessions: 64, whenFull: rejects,
-		returnsBehind: true, countsReleases: true, releasesUnroutable: true, rejectsPartly: true, lacksTransactions: true}
+		returnsBehind: true, countsReleases: true, releasesUnroutable: true, rejectsPartly: true, lacksTransactions: true,
+		defaultLimit: 21, closesWindows: true}
 }
 
 // router has a broker behind it, which has the queues and the coordinator.

@@ -10,7 +10,8 @@ import (
 func (w *world) judgeArrival(q *queue, m *message) {
 	if q.name == deadLetters {
 		w.event(m.label, "%s is a dead letter", m.label)
-		if m.deadLetters++; m.deadLetters > 1 && m.to.transacted && !w.allows(routerHasNoTransactions, w.habits.ignoresTransactionalState) {
+		if m.deadLetters++; m.deadLetters > 1 && m.to.transacted && !w.allows(commitMissesInputs, m.deadLetters <= 1+m.missedCommits) &&
+			!w.allows(routerHasNoTransactions, w.habits.ignoresTransactionalState) {
 			w.fail(exactlyOnce, m, "%s is a dead letter for the second time", m.label)
 		}
 		return
@@ -23,6 +24,7 @@ func (w *world) judgeArrival(q *queue, m *message) {
 	case in == nil:
 		w.fail(exactlyOnce, m, "%s has arrived twice", m.label)
 	case w.allows(handlerSendsAgain, !in.to.transacted):
+	case w.allows(commitMissesInputs, m.arrivals <= 1+in.missedCommits):
 	case w.allows(routerHasNoTransactions, w.habits.ignoresTransactionalState):
 	case w.allows(scheduleRepeatsOutputs, hasSchedule(in.outputs) && len(in.splitFor) > 0 && !in.isSplitTwice()):
 	default:
@@ -59,7 +61,7 @@ func (w *world) judgeOutcome(j *job, m *message, o protocol.Outcome) {
 func (w *world) judgeOutputs(m *message) {
 	handled := m.outcome == protocol.Accepted && m.deadLetters == 0
 	i := slices.IndexFunc(m.outputs, func(o *message) bool { return o.hasArrived() != handled })
-	if i >= 0 && !w.splitsTransaction(m.outputs) {
+	if i >= 0 && !w.allows(commitMissesInputs, !handled && m.missedCommits > 0) && !w.splitsTransaction(m.outputs) {
 		w.fail(exactlyOnce, m, "%s has left as %v with %d dead letters, but its output %s has arrived %d times", m.label, m.outcome, m.deadLetters, m.outputs[i].label, m.outputs[i].arrivals)
 	}
 }

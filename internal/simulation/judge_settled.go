@@ -39,7 +39,7 @@ func (w *world) judgeSettled(j *job, r result) {
 		w.fail(verdictsAreTrue, r.message, "Settled is called for %s after %s has returned", r.label, j.name)
 	case r.kind == wasHandled && !r.succeeded:
 		w.fail(verdictsAreTrue, r.message, "Settled says that %s is handled, but no handler has succeeded", r.label)
-	case r.kind == wasHandled && j.from.transacted && !r.left:
+	case r.kind == wasHandled && j.from.transacted && !r.left && !w.allows(commitMissesInputs, r.missedCommits > 0):
 		w.fail(verdictsAreTrue, r.message, "Settled says that %s is handled before that is committed", r.label)
 	}
 }
@@ -50,8 +50,9 @@ func (w *world) judgeReports(j *job) {
 		committed := j.from.transacted && (r.kind == wasHandled || r.kind == wasGivenUp && j.from.deadLetter)
 		switch {
 		case n == 0, !j.listens:
-		case w.allows(outcomeCanBeLost, n < 0 && !committed && j.client.lostConnection):
-		case w.allows(commitMayBeUnknown, n > 0 && committed && (j.client.lostConnection || j.overran || len(r.splitFor) > 0)):
+		case w.allows(outcomeCanBeLost, n < 0 && !committed && j.client.hadLoss):
+		case w.allows(commitMissesInputs, n < 0 && committed && -n <= r.missedCommits):
+		case w.allows(commitMayBeUnknown, n > 0 && committed && (j.client.hadLoss || j.overran || len(r.splitFor) > 0)):
 		default:
 			w.fail(verdictsAreTrue, r.message, "%s is %s by %s %+d times more than Settled has said", r.label, r.kind, j.name, n)
 		}

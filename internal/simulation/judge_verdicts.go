@@ -100,7 +100,7 @@ func (w *world) judgeDone(j *job) {
 
 // judgeLimit checks at the end that a job has taken as many messages as its Limit.
 func (w *world) judgeLimit(j *job) {
-	if j.fulfilled && j.settled != j.limit && !w.allows(limitCountsWhatIsKnown, j.client.lostConnection) {
+	if j.fulfilled && j.settled != j.limit && !w.allows(limitCountsWhatIsKnown, j.client.hadLoss) {
 		w.fail(verdictsAreTrue, nil, "%s with a Limit of %d has returned nil after %d messages", j.name, j.limit, j.settled)
 	}
 }

@@ -42,9 +42,15 @@ func (s *socket) passed(f protocol.Frame) {
 }
 
 func (s *socket) strike(f *fault) {
-	s.client.disturb(f.lasts)
+	if f.kind != alarm { // for which calls wait
+		s.client.disturb(f.lasts)
+	}
 	s.upset(s.now() + f.lasts)
 	switch f.kind {
+	case alarm:
+		s.raiseAlarm(f.lasts)
+	case closedReceiver, closedSender:
+		s.far.closeLink(f.kind == closedReceiver)
 	case stallUp:
 		s.up.stall(f.lasts)
 	case stallDown:

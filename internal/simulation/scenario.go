@@ -8,16 +8,19 @@ import (
 
 // A scenario is all that a seed decides. Its times count from the start of the run.
 type scenario struct {
-	habits    habits
-	sessions  int           // that the broker allows a connection
-	maxFrame  int           // that the broker takes
-	credit    int           // that the broker grants a sender at once
-	storeTime time.Duration // from a commit to its answer
-	network   networkPlan
-	queues    []*queuePlan
-	clients   []*clientPlan
-	faults    []fault
-	messages  []*message // all of them, with their outputs
+	habits        habits
+	sessions      int           // that the broker allows a connection
+	maxFrame      int           // that the broker takes
+	credit        int           // that the broker grants a sender at once
+	storeTime     time.Duration // from a commit to its answer
+	window        uint32        // frames that a session takes ahead; 0 for any number
+	deliveryLimit int           // of the inputs; 0 for none
+	chance        dice          // for what the broker decides during the run
+	network       networkPlan
+	queues        []*queuePlan
+	clients       []*clientPlan
+	faults        []fault
+	messages      []*message // all of them, with their outputs
 }
 
 // A networkPlan holds for each direction of each connection.
@@ -161,6 +164,11 @@ const (
 	cut       faultKind = "cut"   // both sides notice it; no dial succeeds while it lasts
 	reset     faultKind = "reset" // the broker notices it when it has lasted
 	blackout  faultKind = "blackout"
+
+	// These are the broker's doing.
+	alarm          faultKind = "alarm" // it takes no transfer of any Client
+	closedReceiver faultKind = "close of a receiver"
+	closedSender   faultKind = "close of a sender"
 )
 
 // isConsumed reports whether the Clients can empty a queue.
@@ -173,6 +181,7 @@ func (s *scenario) String() string {
 	var b strings.Builder
 	n := s.network
 	fmt.Fprintf(&b, "%s with %d sessions, %d messages; delay %v, %d KB/s, buffer %d KB\n", s.habits.name, s.sessions, len(s.messages), n.delay, n.bandwidth>>10, n.buffer>>10)
+	fmt.Fprintf(&b, "session window %d, limit of deliveries %d\n", s.window, s.deliveryLimit)
 	for _, q := range s.queues {
 		if q.kind == input || q.kind == direct {
 			fmt.Fprintf(&b, "queue %s: backlog %d, limit %d, transacted %t, Attempts %d, DeadLetter %t\n", q.name, len(q.backlog), q.limit, q.transacted, q.attempts, q.deadLetter)

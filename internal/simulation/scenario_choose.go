@@ -39,6 +39,9 @@ func choose(seed int) *scenario {
 	c.chooseClients()
 	c.chooseFaults()
 	c.chooseWrapping()
+	c.chooseLimits()
+	c.chooseBrokerFaults()
+	c.chance = c.dice
 	return &c.scenario
 }
 
@@ -56,6 +59,16 @@ func (c *chooser) chooseWrapping() {
 		if m.to != nil && (m.to.kind == input || m.to.kind == direct) && c.oneIn(10) {
 			m.handBacks = c.between(1, 6)
 		}
+	}
+}
+
+// chooseLimits sets the broker's limits. Some are far below its default, so that the work reaches them.
+func (c *chooser) chooseLimits() {
+	if c.habits.closesWindows {
+		c.window = pick[uint32](c.dice, 8, 400)
+	}
+	if c.habits.defaultLimit > 0 {
+		c.deliveryLimit = pick(c.dice, c.habits.defaultLimit, c.between(2, 5))
 	}
 }
 
@@ -226,25 +239,4 @@ func (c *chooser) consumer(q *queuePlan) consumerPlan {
 	}
 	p.untilEmpty = !c.habits.answersDrainsItself && c.oneIn(3)
 	return p
-}
-
-func (c *chooser) chooseFaults() {
-	if c.load == long && !c.oneIn(3) {
-		return
-	}
-	for range pick(c.dice, 0, 1, 1, 2, 3, 6) {
-		f := fault{client: pick(c.dice, c.clients...), frames: c.between(1, 40) - 1}
-		if f.at = f.client.start + c.within(c.within(c.span)); c.oneIn(2) {
-			f.after, f.frames = pick(c.dice, "attach", "flow", "flow", "transfer", "disposition", "disposition", "end"), c.IntN(3)
-		}
-		switch f.kind = pick(c.dice, stallUp, stallUp, stallDown, stallBoth, cut, cut, reset, reset, reset, blackout); f.kind {
-		case cut:
-			f.lasts = pick(c.dice, 0, c.within(10*time.Second))
-		case reset:
-			f.lasts = c.within(brokerPatience)
-		case stallUp, stallDown, stallBoth:
-			f.lasts = c.during(time.Second, 50*time.Second)
-		}
-		c.faults = append(c.faults, f)
-	}
 }

@@ -17,8 +17,9 @@ type world struct {
 	queues      map[string]*queue
 	connections map[*connection]bool // those that the broker believes to be open
 	labeled     map[string]*message
-	made        int           // numbers connections, temporary queues and transactions
+	made        int           // numbers connections, temporary queues, transactions and deliveries
 	lastUpset   time.Duration // the end of the last fault, start, stop or call that has begun
+	alarmUntil  time.Duration
 
 	trace    trace
 	findings []finding
