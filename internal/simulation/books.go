@@ -18,14 +18,14 @@ type record struct {
 	deadLetters int  // how often the dead-letter queue has
 
 	// Its time in the queue.
-	previous      *message         // the one before it in its group
-	holder        *receiver        // the one that has it now, or nil
-	returnedBy    *receiver        // the last one that gave it back, or nil
-	ahead         bool             // it went to a receiver that lacked an earlier one of its group
-	splitFor      []*receiver      // those that had it in a commit which the scheduler then rejected
-	missedCommits int              // those that went ahead without it, as the broker had closed its link
-	charges       []exception      // the reasons for the deliveries that it has used up
-	wasted        int              // deliveries that it has used up without a reason
+	previous      *message    // the one before it in its group
+	holder        *receiver   // the one that has it now, or nil
+	returnedBy    *receiver   // the last one that gave it back, or nil
+	ahead         bool        // it went to a receiver that lacked an earlier one of its group
+	splitFor      []*receiver // those that had it in a commit which the scheduler then rejected
+	missedCommits int         // those that went ahead without it, as the broker had closed its link
+	charges       []charge
+	dropped       bool             // at the limit of deliveries
 	left          bool             // it is no longer in the queue
 	outcome       protocol.Outcome // the one with which it has left
 
@@ -62,7 +62,9 @@ type jobRecord struct {
 	confirmed  bool                // the broker has said that it has nothing for it
 	withheld   []withheld          // when it last said so
 	unreported map[result]int      // how often the broker has seen a result, less how often Settled has told of it
+	lastLink   *receiver
 	returned   bool
+	endedEarly bool // with an error, or perhaps by its Limit
 	overran    bool // it has returned ErrGraceOverrun
 	fulfilled  bool // it has returned nil for its Limit
 }

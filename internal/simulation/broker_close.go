@@ -41,3 +41,13 @@ func (c *connection) closedSenders() (n int) {
 	}
 	return n
 }
+
+// awaitsDetach reports whether the Client has yet to answer the close of a link.
+func (c *connection) awaitsDetach() bool {
+	for l := range c.closed {
+		if c.senders[l] != nil || c.receivers[l] != nil {
+			return true
+		}
+	}
+	return false
+}

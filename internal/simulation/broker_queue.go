@@ -84,7 +84,7 @@ func (q *queue) remove(e *entry) {
 // takeBack makes a message that was delivered ready again, unless that was its last delivery.
 func (q *queue) takeBack(e *entry) {
 	if q.kind == input && q.deliveryLimit > 0 && e.returns >= q.deliveryLimit {
-		q.judgeDropped(e.message)
+		q.noteDropped(e.message)
 		q.remove(e)
 		return
 	}

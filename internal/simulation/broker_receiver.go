@@ -30,6 +30,7 @@ func (q *queue) addReceiver(c *connection, l *protocol.Link) *receiver {
 	r := &receiver{world: q.world, conn: c, link: l, queue: q, job: c.socket.client.jobs[l.Properties[jobProperty]], unsettled: map[uint32]*entry{}}
 	if q.receivers = append(q.receivers, r); r.job != nil {
 		q.event("", "%s attaches to %s on %s", r.job.name, q.name, c.socket.name)
+		r.job.lastLink = r
 		q.wasShared = q.wasShared || len(q.receivers) > 1
 	}
 	return r

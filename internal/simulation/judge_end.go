@@ -21,6 +21,7 @@ const (
 func (w *world) judgeJob(j *job, err error) (again bool) {
 	c, ends := j.client, j.limit > 0 || j.untilEmpty
 	j.returned, j.overran = true, errors.Is(err, amqpjms.ErrGraceOverrun)
+	j.endedEarly = err != nil || j.limit > 0
 	switch {
 	case err == nil && ends:
 		w.judgeDone(j)
@@ -106,5 +107,6 @@ func (w *world) judgeEnd() {
 	}
 	for _, m := range w.messages {
 		w.judgeOutputs(m)
+		w.judgeDropped(m)
 	}
 }

@@ -38,7 +38,7 @@ func (w *world) judgeFailedCall(k *call) {
 	}
 	overfills := slices.ContainsFunc(k.messages, func(m *message) bool { return m.to.limit > 0 && bytes[m.to] >= m.to.limit })
 	switch {
-	case k.expired, c.stopping, c.disturbedUntil >= k.began:
+	case k.expired, c.stopping, c.disturbedUntil >= k.began, c.socket.far.awaitsDetach():
 	case slices.ContainsFunc(k.messages, hasCause):
 	case k.method == transact && (overfills || !w.habits.keepsTransactions()):
 	case w.allows(fullQueueFailsTransact, k.method == transact && slices.ContainsFunc(k.messages, func(m *message) bool { return w.wasBlocked(m, k) })):

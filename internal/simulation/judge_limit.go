@@ -2,8 +2,13 @@ package simulation
 
 import "github.com/amqpjms/amqpjms/internal/amqptest/protocol"
 
-// noteCharge notes why a return counts toward a message's limit of deliveries. A Client needs a reason
-// that the manual gives for each one. chosen says that the Client has sent the outcome.
+// A charge is a return that counts toward a message's limit of deliveries.
+type charge struct {
+	by     *receiver
+	reason exception // or "" if none was known at the time
+}
+
+// noteCharge notes a charge. chosen says that the Client has sent the outcome.
 func (w *world) noteCharge(r *receiver, e *entry, s protocol.State, chosen bool) {
 	var reason exception
 	switch {
@@ -18,20 +23,27 @@ func (w *world) noteCharge(r *receiver, e *entry, s protocol.State, chosen bool)
 	case !chosen && r.sawRefusal:
 		reason = refusalCounts
 	default:
-		w.event(e.label, "%s loses a delivery without a reason", e.label)
-		e.wasted++
-		return
+		w.event(e.label, "%s uses up a delivery of %s", r.job.name, e.label)
 	}
-	e.charges = append(e.charges, reason)
+	e.charges = append(e.charges, charge{r, reason})
 }
 
-// judgeDropped checks a message that the broker drops at its limit of deliveries.
-func (w *world) judgeDropped(m *message) {
+// noteDropped notes a message that the broker drops at its limit of deliveries.
+func (w *world) noteDropped(m *message) {
 	w.event(m.label, "the broker drops %s at its limit of %d deliveries", m.label, w.deliveryLimit)
-	for _, reason := range m.charges {
-		w.allows(reason, true)
+	m.left, m.dropped = true, true
+}
+
+// judgeDropped checks at the end that the manual gives a reason for each delivery that a dropped message
+// has used up. Only then is it known which link was a job's last.
+func (w *world) judgeDropped(m *message) {
+	if !m.dropped {
+		return
 	}
-	if m.left = true; m.wasted > 0 {
-		w.fail(healthyIsKept, m, "%s is dropped, and %d of its deliveries were used up without a reason", m.label, m.wasted)
+	for _, c := range m.charges {
+		j := c.by.job
+		if !w.allows(c.reason, c.reason != "") && !w.allows(returnCounts, j.endedEarly && j.lastLink == c.by) {
+			w.fail(healthyIsKept, m, "%s is dropped, and %s has used up one of its deliveries without a reason", m.label, j.name)
+		}
 	}
 }

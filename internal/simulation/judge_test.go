@@ -37,6 +37,10 @@ func TestJudgeFindsBreaches(t *testing.T) {
 				m.previous = m.to.backlog[0]
 			}
 		}), groupsInOrder},
+		"messages return that no handler has handed back": {func(s *scenario) {
+			s.deliveryLimit = 1
+			each(func(m *message) { m.handedBack = -1000 })(s)
+		}, healthyIsKept},
 		"the dead-letter queue is full": {func(s *scenario) { s.queues[0].kind = full }, workEnds},
 	} {
 		t.Run(name, func(t *testing.T) {
