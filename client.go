@@ -15,6 +15,19 @@ import (
 	"github.com/Azure/go-amqp"
 )
 
+// The order of the Client's locks
+//
+// A goroutine that holds a lock takes only those of a later row.
+//
+//  1. Tx.mu guards the messages of a transaction. It is the only one that can be held while waiting for the
+//     network, as checking a delay may test the broker's scheduler.
+//  2. workRun.mu guards a run, and its commitQueue.
+//  3. senderCache.mu guards the senders of a connection.
+//  4. No lock is taken while one of these is held: Client.mu, transport.Conn.mu, and those of monitor,
+//     lifetime, sendMemory, streamPosition, commitHistory, routeTable, and the types of package throttle.
+//
+// So the transport never calls the Client while it holds its lock: it signals channels instead.
+
 // ClientOptions are the settings of a [Client]. The zero ClientOptions suits most services.
 type ClientOptions struct {
 	// ClientID is JMS's client id, which a durable subscription needs unless it is shared.
@@ -223,14 +236,20 @@ func (c *Client) Close(ctx context.Context) error {
 	return ctx.Err()
 }
 
+const (
+	maxRetryPause = 5 * time.Second        // between attempts to connect or attach
+	maxRetrySteps = 7                      // by which the pause grows to maxRetryPause
+	retryRecovery = 100 * time.Millisecond // an attempt that holds for so long takes back one step
+)
+
 // A retryPause spaces out attempts to connect or attach. Even the first pause is not 0, so that the
 // broker can take back the messages of a lost link before it serves a new one.
 type retryPause struct{ attempts int }
 
 // wait pauses for a growing, partly random time, and reports whether ctx is still alive.
 func (p *retryPause) wait(ctx context.Context) bool {
-	p.attempts = min(p.attempts+1, 7)
-	half := min(defaultBackoff(p.attempts), 5*time.Second) / 2
+	p.attempts = min(p.attempts+1, maxRetrySteps)
+	half := min(defaultBackoff(p.attempts), maxRetryPause) / 2
 	select {
 	case <-time.After(half + rand.N(half)):
 	case <-ctx.Done():
@@ -238,9 +257,9 @@ func (p *retryPause) wait(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-// lasted shortens the pauses again, by a step for each 100 ms that the last attempt held.
+// lasted shortens the pauses again, by a step for each retryRecovery that the last attempt held.
 func (p *retryPause) lasted(d time.Duration) {
-	p.attempts = max(p.attempts-int(min(d, time.Minute)/(100*time.Millisecond)), 0)
+	p.attempts = max(p.attempts-int(min(d/retryRecovery, maxRetrySteps)), 0)
 }
 
 // isCondition reports whether err holds an error of the peer with one of the conditions.

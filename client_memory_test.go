@@ -17,11 +17,15 @@ func TestSweepsEndWhenIdleOrClosed(t *testing.T) {
 		c, err := Dial(t.Context(), "amqp://127.0.0.1", &ClientOptions{DialContext: func(context.Context, string, string) (net.Conn, error) { return broker.Dial(), nil }})
 		require.NoError(t, err)
 		defer c.Close(t.Context())
-		k := c.last()
-		memory := func() sendMemory {
-			k.mu.Lock()
-			defer k.mu.Unlock()
-			return k.memory
+		type kept struct {
+			spare   [][]byte
+			sweeper *time.Timer
+		}
+		memory := func() kept {
+			m := &c.last().memory
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			return kept{m.spare, m.sweeper}
 		}
 		send := func() *time.Timer {
 			_, err := c.Send(t.Context(), Producer{Destination: Queue.Named("q")}, NewText(""))
@@ -42,15 +46,15 @@ func TestSweepsEndWhenIdleOrClosed(t *testing.T) {
 
 func TestConnectionReusesABufferUntilTheSweep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k := new(connection)
-		k.returnBuffer(make([]byte, 10, 1000))
-		b := k.takeBuffer()
+		m := new(sendMemory)
+		m.keep(make([]byte, 10, 1000))
+		b := m.take()
 		require.Empty(t, b)
 		require.Equal(t, 1000, cap(b))
-		require.Zero(t, cap(k.takeBuffer()), "it is in use")
+		require.Zero(t, cap(m.take()), "it is in use")
 
-		k.returnBuffer(b)
+		m.keep(b)
 		time.Sleep(2 * sweepEvery)
-		require.Zero(t, cap(k.takeBuffer()))
+		require.Zero(t, cap(m.take()))
 	})
 }

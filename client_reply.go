@@ -12,6 +12,9 @@ import (
 	"github.com/amqpjms/amqpjms/internal/throttle"
 )
 
+// replyTrial is how long a reply to a stuck requester may take, beyond its round trips.
+const replyTrial = 250 * time.Millisecond
+
 // Reply sends m to the reply-to of a request, with its delivery mode and priority, and with the
 // correlation id and group of [View.Answer] unless m has its own. If the requester has left, Reply logs
 // that and returns nil. A missing ([ErrNoReplyTo]) or malformed reply-to is a [Permanent] error. So is a
@@ -78,7 +81,7 @@ func (c *Client) sendReply(ctx context.Context, p Producer, m *Message) (v verdi
 		if err != nil {
 			break // try fails likewise
 		}
-		trial := 250*time.Millisecond + 4*k.roundTrip // enough to attach and send
+		trial := replyTrial + 4*k.roundTrip // enough to attach and send
 		switch stuck := k.requesters.Do(ctx, to, trial, func() bool { return k.ping(to) }, try); {
 		case !stuck, errors.Is(ctx.Err(), context.Canceled), c.life.Err() != nil:
 			return v
@@ -95,10 +98,8 @@ func (c *Client) sendReply(ctx context.Context, p Producer, m *Message) (v verdi
 // ping reports whether the peer has answered a new question, after it has got all messages for a
 // destination so far. The question needs a session. If all are in use, time alone must do.
 func (k *connection) ping(to Destination) bool {
-	k.mu.Lock()
-	s := k.senders[senderKey{to: to}]
-	hasSession := len(k.sessions) < cap(k.sessions) || k.closeIdleSender()
-	k.mu.Unlock()
+	s := k.cachedSender(senderKey{to: to})
+	hasSession := k.hasFreeSession() || k.evictSender()
 	if s != nil && s.isAttached() {
 		if _, waiting := s.link.Frames(); waiting {
 			return false

@@ -1,0 +1,71 @@
+package amqpjms
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+)
+
+// A lifetime has the goroutines of a connection.
+type lifetime struct {
+	ctx       context.Context // ends when the connection is closed
+	cancel    func()
+	tasks     sync.WaitGroup // goroutines
+	finishing sync.WaitGroup // those that connection.close waits for before it closes
+
+	mu     sync.Mutex // keeps spawn from adding to a group that close waits for
+	closed bool
+}
+
+// spawn calls f in a goroutine of wg. After the connection's close, f soon fails, and nobody waits for it.
+func (l *lifetime) spawn(wg *sync.WaitGroup, f func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed {
+		go f()
+	} else {
+		wg.Go(f)
+	}
+}
+
+// stopCounting keeps later goroutines out of tasks and finishing.
+func (l *lifetime) stopCounting() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.closed = true
+}
+
+// A lazy is a value of a connection that is made when a call first needs it. Calls can give up waiting
+// without harm to the others. After an error the next call tries again.
+type lazy[T bool | *replyQueue] struct {
+	current atomic.Pointer[lazyResult[T]]
+}
+
+type lazyResult[T bool | *replyQueue] struct {
+	done  chan struct{}
+	value T
+	err   error
+}
+
+func (l *lazy[T]) get(ctx context.Context, k *connection, create func() (T, error)) (none T, _ error) {
+	r := l.current.Load()
+	if r == nil {
+		if r = (&lazyResult[T]{done: make(chan struct{})}); !l.current.CompareAndSwap(nil, r) {
+			return l.get(ctx, k, create)
+		}
+		k.spawn(&k.tasks, func() {
+			defer close(r.done)
+			if r.value, r.err = create(); r.err != nil {
+				l.reset()
+			}
+		})
+	}
+	select {
+	case <-r.done:
+		return r.value, r.err
+	case <-ctx.Done():
+		return none, ctx.Err()
+	}
+}
+
+func (l *lazy[T]) reset() { l.current.Store(nil) }
