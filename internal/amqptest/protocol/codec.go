@@ -93,7 +93,23 @@ func symbols(b []byte) (list []string) {
 	return list
 }
 
-func isTrue(b []byte) bool { return len(b) > 0 && b[0] == 0x41 }
+// symbolsOf encodes a field that has any number of symbols [amqp 1.4].
+func symbolsOf(list []string) []byte {
+	switch len(list) {
+	case 0:
+		return nil
+	case 1:
+		return wire.AppendSymbol(nil, list[0])
+	}
+	const array32, symbol32 = 0xf0, 0xb3
+	items := append(binary.BigEndian.AppendUint32(nil, uint32(len(list))), symbol32)
+	for _, s := range list {
+		items = append(binary.BigEndian.AppendUint32(items, uint32(len(s))), s...)
+	}
+	return append(binary.BigEndian.AppendUint32([]byte{array32}, uint32(len(items))), items...)
+}
+
+func isTrue(b []byte) bool { return string(b) == "\x41" || string(b) == "\x56\x01" }
 
 func isSet(b []byte) bool { return len(b) > 0 && b[0] != 0x40 }
 

@@ -53,7 +53,7 @@ type Greeting struct {
 	Sessions    int    // channel-max plus one
 	MaxFrame    uint32 // max-frame-size
 	IdleTimeout time.Duration
-	Offers      string            // a capability
+	Offers      string            // capabilities, separated by spaces
 	Properties  map[string][]byte // with encoded values
 	Close       []byte            // an encoded error for a close that follows the open; see Failure
 }
@@ -73,17 +73,29 @@ type Conn struct {
 	// FirstDelivery is the first delivery-id. Set it before the first frame.
 	FirstDelivery uint32
 
+	// CountBySession numbers the deliveries of each session in a row [amqp 2.5.6], which other clients
+	// insist on. Otherwise the sessions share one count, so that a test can give a Client ids with gaps.
+	CountBySession bool
+
 	handler    Handler
 	write      func(Frame)
 	greeting   Greeting
 	maxFrame   uint32 // of the client
 	deliveries uint32
-	sessions   map[uint16]map[uint32]*Link // the accepted links, by channel and handle
+	sessions   map[uint16]*session // by channel
+}
+
+// A session holds links, and counts their transfers [amqp 2.5.6].
+type session struct {
+	links        map[uint32]*Link // those that are accepted, by handle
+	deliveries   uint32           // how many the broker has sent
+	nextIncoming uint32           // transfer-ids, which count frames
+	nextOutgoing uint32
 }
 
 // NewConn returns a connection that passes each of its frames to write, which may keep it.
 func NewConn(h Handler, write func(Frame)) *Conn {
-	return &Conn{handler: h, write: write, sessions: map[uint16]map[uint32]*Link{}}
+	return &Conn{handler: h, write: write, sessions: map[uint16]*session{}}
 }
 
 // Receive handles a frame of the client, and may keep it. After an error, close the socket and call
@@ -107,15 +119,15 @@ func (c *Conn) Receive(f Frame) error {
 	case performOpen:
 		return c.open(fields)
 	case performBegin:
-		return c.begin(channel)
+		return c.begin(channel, fields)
 	case performAttach:
 		c.handler.Attach(c.newLink(channel, f.Body(), fields))
 	case performFlow:
-		if l := c.link(channel, at(fields, 4)); l != nil && l.Receiver && !l.detached {
-			l.credit = max(int(int32(number(at(fields, 5))+number(at(fields, 6))-l.count)), 0)
-			c.handler.Flow(l, isTrue(at(fields, 8)))
+		if l := c.link(channel, at(fields, 4)); l != nil && !l.detached {
+			l.receiveFlow(fields)
 		}
 	case performTransfer:
+		c.session(channel).nextIncoming++
 		if l := c.link(channel, at(fields, 0)); l != nil {
 			l.transfer(fields, payload)
 		}
@@ -156,7 +168,7 @@ func (c *Conn) authenticate(fields [][]byte) error {
 func (c *Conn) open(fields [][]byte) error {
 	g := c.handler.Open(Open{text(at(fields, 0)), text(at(fields, 1)), time.Duration(number(at(fields, 4))) * time.Millisecond})
 	c.greeting, c.maxFrame = g, min(cmp.Or(number(at(fields, 2)), MaxFrame), MaxFrame)
-	var frameMax, channelMax, idle, offers []byte
+	var frameMax, channelMax, idle []byte
 	if g.MaxFrame > 0 {
 		frameMax = uintOf(g.MaxFrame)
 	}
@@ -166,9 +178,7 @@ func (c *Conn) open(fields [][]byte) error {
 	if g.IdleTimeout > 0 {
 		idle = uintOf(uint32(g.IdleTimeout.Milliseconds()))
 	}
-	if g.Offers != "" {
-		offers = wire.AppendSymbol(nil, g.Offers)
-	}
+	offers := symbolsOf(strings.Fields(g.Offers))
 	c.send(0, composite(performOpen, wire.AppendString(nil, "amqptest"), nil, frameMax, channelMax, idle, nil, nil, offers, nil, Fields(g.Properties)))
 	if g.Close != nil {
 		c.Close(g.Close)
@@ -177,12 +187,12 @@ func (c *Conn) open(fields [][]byte) error {
 	return nil
 }
 
-func (c *Conn) begin(channel uint16) error {
+func (c *Conn) begin(channel uint16, fields [][]byte) error {
 	if most := c.greeting.Sessions; most > 0 && int(channel) >= most {
 		return fmt.Errorf("a begin on channel %d exceeds %d sessions", channel, most)
 	}
 	if c.handler.Begin(int(channel)) {
-		c.sessions[channel] = map[uint32]*Link{}
+		c.sessions[channel] = &session{links: map[uint32]*Link{}, nextIncoming: number(at(fields, 1))}
 		// remote-channel, next-outgoing-id, incoming-window, outgoing-window
 		c.send(channel, composite(performBegin, wire.AppendUshort(nil, channel), uintOf(0), uintOf(OpenWindow), uintOf(OpenWindow)))
 	}
@@ -190,6 +200,10 @@ func (c *Conn) begin(channel uint16) error {
 }
 
 func (c *Conn) disposition(channel uint16, fields [][]byte) {
+	state, settled := ParseState(at(fields, 4)), isTrue(at(fields, 3))
+	if !isTrue(at(fields, 0)) || !settled && state.Outcome == received { // a sender's ids are not the broker's
+		return
+	}
 	first := number(at(fields, 1))
 	last := first
 	if isSet(at(fields, 2)) {
@@ -199,15 +213,22 @@ func (c *Conn) disposition(channel uint16, fields [][]byte) {
 	for id := first; id-first <= min(last-first, c.deliveries); id++ {
 		deliveries = append(deliveries, id)
 	}
-	state := ParseState(at(fields, 4))
-	for _, l := range c.sessions[channel] {
+	for _, l := range c.session(channel).links {
 		if l.Receiver {
 			c.handler.Disposition(l, deliveries, state)
 		}
 	}
-	if settled := isTrue(at(fields, 3)); !settled && state.Outcome != 0 && state.Transaction == "" { // the receiver settles second [amqp 2.8.3]
+	if !settled && state.Outcome != 0 && state.Transaction == "" { // the receiver settles second [amqp 2.8.3]
 		c.send(channel, composite(performDisposition, wire.AppendBoolean(nil, false), uintOf(first), uintOf(last), wire.AppendBoolean(nil, true), at(fields, 4)))
 	}
+}
+
+// session returns the session on a channel. If there is none, it returns one that takes no links.
+func (c *Conn) session(channel uint16) *session {
+	if s := c.sessions[channel]; s != nil {
+		return s
+	}
+	return new(session)
 }
 
 // link returns the accepted link with an encoded handle, or nil.
@@ -215,17 +236,17 @@ func (c *Conn) link(channel uint16, handle []byte) *Link {
 	if !isSet(handle) {
 		return nil
 	}
-	return c.sessions[channel][number(handle)]
+	return c.session(channel).links[number(handle)]
 }
 
 func (c *Conn) forget(l *Link, closed bool) {
-	delete(c.sessions[l.channel], l.Handle)
+	delete(c.session(l.channel).links, l.Handle)
 	l.ended, l.credit = true, 0
 	c.handler.Detach(l, closed)
 }
 
 func (c *Conn) end(channel uint16) {
-	for _, l := range c.sessions[channel] {
+	for _, l := range c.session(channel).links {
 		c.forget(l, false)
 	}
 	delete(c.sessions, channel)
@@ -236,8 +257,8 @@ func (c *Conn) Close(failure []byte) { c.send(0, composite(performClose, failure
 
 // End ends all sessions, as the connection is gone.
 func (c *Conn) End() {
-	for _, links := range c.sessions {
-		for _, l := range links {
+	for _, s := range c.sessions {
+		for _, l := range s.links {
 			l.credit = 0 // or it could get what another one gives back
 		}
 	}
@@ -248,8 +269,8 @@ func (c *Conn) End() {
 
 // IdleSessions returns the number of sessions that have no link.
 func (c *Conn) IdleSessions() (n int) {
-	for _, links := range c.sessions {
-		if len(links) == 0 {
+	for _, s := range c.sessions {
+		if len(s.links) == 0 {
 			n++
 		}
 	}

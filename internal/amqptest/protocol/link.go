@@ -39,18 +39,20 @@ type Link struct {
 
 	conn     *Conn
 	channel  uint16
+	session  *session
 	fields   [][]byte // of the attach
 	terminus [][]byte // the fields of the broker's end
 	credit   int
 	count    uint32 // deliveries
 	detached bool   // by the broker, which waits for the answer
 	ended    bool
+	recalled bool // the broker waits for a sender's flow
 
 	incoming *Transfer // while it is incomplete
 }
 
 func (c *Conn) newLink(channel uint16, encoded []byte, fields [][]byte) *Link {
-	l := &Link{conn: c, channel: channel, fields: fields}
+	l := &Link{conn: c, channel: channel, session: c.session(channel), fields: fields}
 	l.Name, l.Handle, l.Receiver, l.Encoded = text(at(fields, 0)), number(at(fields, 1)), isTrue(at(fields, 2)), encoded
 	l.Coordinator, l.Properties = descriptorOf(at(fields, 6)) == describesCoordinator, textsOf(at(fields, 13))
 	if l.Receiver {
@@ -60,6 +62,9 @@ func (c *Conn) newLink(channel uint16, encoded []byte, fields [][]byte) *Link {
 	} else if !l.Coordinator {
 		l.terminus, _ = fieldsOf(at(fields, 6))
 		l.Capabilities = symbols(at(l.terminus, 6))
+	}
+	if !l.Receiver {
+		l.count = number(at(fields, 9))
 	}
 	l.Address, l.Dynamic = text(at(l.terminus, 0)), isTrue(at(l.terminus, 4))
 	l.Durable = number(at(l.terminus, 1)) == 2 && text(at(l.terminus, 2)) == "never"
@@ -93,7 +98,7 @@ func (l *Link) Accept(a Answer) {
 	if a.Mixed {
 		mode = wire.AppendUbyte(nil, settleModeMixed)
 	}
-	if links := l.conn.sessions[l.channel]; links != nil {
+	if links := l.conn.session(l.channel).links; links != nil {
 		links[l.Handle] = l
 	}
 	l.attach(mode, at(l.fields, 4), source, target, nil, nil, uintOf(0), wire.AppendUlong(nil, uint64(a.MaxMessage)))
@@ -124,28 +129,50 @@ func (l *Link) Credit() int { return l.credit }
 // Grant sets the credit of a sender.
 func (l *Link) Grant(credit int) {
 	l.credit = credit
-	l.flow(OpenWindow, l.count, false)
+	l.flow(l.session.nextIncoming, OpenWindow, l.count)
 }
+
+// Recall takes back the credit of a sender, and asks it to answer; see [Link.Awaited].
+func (l *Link) Recall() {
+	l.credit, l.recalled = 0, true
+	l.flow(l.session.nextIncoming, OpenWindow, l.count, nil, wire.AppendBoolean(nil, true))
+}
+
+// Awaited reports whether the client has yet to answer [Link.Recall] or [Link.Detach].
+func (l *Link) Awaited() bool { return !l.ended && (l.recalled || l.detached) }
 
 // Restrict sets the window of a sender's session and its credit, both counted from their start.
 func (l *Link) Restrict(window uint32, credit int) {
 	l.credit = credit
-	l.flow(window, 0, false)
+	l.flow(0, window, 0)
 }
 
 // UseUpCredit advances the delivery-count of a receiver until it has no credit [amqp 2.6.7].
 func (l *Link) UseUpCredit(drain bool) {
 	l.count, l.credit = l.count+uint32(l.credit), 0
-	l.flow(OpenWindow, l.count, drain)
+	l.flow(l.session.nextIncoming, OpenWindow, l.count, wire.AppendBoolean(nil, drain))
 }
 
-func (l *Link) flow(window, count uint32, drain bool) {
-	// next-incoming-id, incoming-window, next-outgoing-id, outgoing-window, handle, delivery-count, link-credit, available, drain
-	l.send(composite(performFlow, uintOf(0), uintOf(window), uintOf(l.conn.nextDelivery()), uintOf(OpenWindow),
-		uintOf(l.Handle), uintOf(count), uintOf(uint32(l.credit)), nil, wire.AppendBoolean(nil, drain)))
+// flow sends the link's credit. The rest are the encoded fields drain and echo.
+func (l *Link) flow(nextIncoming, window, count uint32, rest ...[]byte) {
+	// next-incoming-id, incoming-window, next-outgoing-id, outgoing-window, handle, delivery-count, link-credit, available
+	l.send(composite(performFlow, append([][]byte{uintOf(nextIncoming), uintOf(window), uintOf(l.session.nextOutgoing), uintOf(OpenWindow),
+		uintOf(l.Handle), uintOf(count), uintOf(uint32(l.credit)), nil}, rest...)...))
 }
 
-func (c *Conn) nextDelivery() uint32 { return c.FirstDelivery + c.deliveries }
+func (l *Link) receiveFlow(fields [][]byte) {
+	if l.recalled = false; l.Receiver {
+		l.credit = max(int(int32(number(at(fields, 5))+number(at(fields, 6))-l.count)), 0)
+		l.conn.handler.Flow(l, isTrue(at(fields, 8)))
+	}
+}
+
+func (l *Link) nextDelivery() uint32 {
+	if l.conn.CountBySession {
+		return l.conn.FirstDelivery + l.session.deliveries
+	}
+	return l.conn.FirstDelivery + l.conn.deliveries
+}
 
 // A Delivery is a message for a receiver.
 type Delivery struct {
@@ -157,19 +184,22 @@ type Delivery struct {
 
 // Deliver uses a credit for a delivery, in as many frames as it needs, and returns its id.
 func (l *Link) Deliver(d Delivery) uint32 {
-	id, handle, state := l.conn.nextDelivery(), uintOf(l.Handle), d.State.Encode()
+	id, handle, state := l.nextDelivery(), uintOf(l.Handle), d.State.Encode()
 	tag, room := binary.BigEndian.AppendUint32([]byte{0xa0, 4}, id), int(l.conn.maxFrame)-64-len(state) // 64 for the head and the transfer
 	for rest, more := d.Message, true; more; {
 		n := min(len(rest), room)
 		more = n < len(rest)
 		l.send(composite(performTransfer, handle, uintOf(id), tag, uintOf(0), wire.AppendBoolean(nil, d.Settled), wire.AppendBoolean(nil, more || d.Aborted), nil, state), rest[:n])
 		rest = rest[n:]
+		l.session.nextOutgoing++
 	}
 	if d.Aborted {
 		l.send(composite(performTransfer, handle, nil, nil, nil, nil, nil, nil, nil, nil, wire.AppendBoolean(nil, true)))
+		l.session.nextOutgoing++
 	}
 	l.credit--
 	l.count++
+	l.session.deliveries++
 	l.conn.deliveries++
 	return id
 }
@@ -179,6 +209,7 @@ type Transfer struct {
 	Delivery    uint32
 	Message     []byte
 	Transaction string // its id, or ""
+	Settled     bool   // the sender wants no answer
 	Torn        bool   // not all frames name the same transaction, as they must [amqp 4.4.1]
 }
 
@@ -189,8 +220,13 @@ func (l *Link) transfer(fields [][]byte, payload []byte) {
 	} else {
 		t.Message, t.Torn = append(t.Message, payload...), t.Torn || transaction != t.Transaction
 	}
-	if l.incoming = t; !isTrue(at(fields, 5)) {
-		l.incoming, l.count, l.credit = nil, l.count+1, max(l.credit-1, 0)
+	t.Settled = t.Settled || isTrue(at(fields, 4))
+	more, aborted := isTrue(at(fields, 5)), isTrue(at(fields, 9))
+	if l.incoming = t; more && !aborted {
+		return
+	}
+	l.incoming, l.count, l.credit = nil, l.count+1, max(l.credit-1, 0)
+	if !aborted {
 		l.conn.handler.Transfer(l, *t)
 	}
 }

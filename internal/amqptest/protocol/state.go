@@ -12,6 +12,8 @@ const (
 	Released Outcome = 0x26
 	Modified Outcome = 0x27
 	Declared Outcome = 0x33
+
+	received Outcome = 0x23 // a state that is not yet an outcome
 )
 
 const (
