@@ -3,9 +3,7 @@ package amqpjmstest
 import (
 	"context"
 	"errors"
-	"maps"
 	"net"
-	"slices"
 	"sync"
 	"time"
 
@@ -16,42 +14,59 @@ import (
 // methods are safe for concurrent use, also in handlers.
 type Broker struct {
 	// mu guards the whole broker, with its connections, links and queues. Each change runs on the
-	// goroutine that causes it, never blocks, and ends with unlock.
+	// goroutine that causes it, never blocks, starts with lock and ends with unlock.
 	mu            sync.Mutex
+	unlocked      sync.Cond // wakes awaitClients after each change
 	closed        bool
 	connections   map[*connection]bool
 	queues        map[string]*queue // by name
 	topics        map[string]topic  // by name; only those that are temporary or have subscriptions
 	subscriptions map[subscriptionKey]*subscription
+	usedTopics    map[string]bool // the names of all topics so far, except temporary ones
+	seen          map[node]idCache
 	changed       []*queue // those that may have something to send
 	lastID        int      // of a temporary destination or a transaction
+
+	failures      map[failure]int // how many calls of Fail are not yet mended
+	outages       int             // that have not ended
+	deliveryLimit int32
 }
 
-var errClosed = errors.New("amqpjmstest: the Broker is closed")
+var (
+	errClosed = errors.New("amqpjmstest: the Broker is closed")
+	errOutage = errors.New("amqpjmstest: the network is down")
+)
 
 // NewBroker returns a broker without messages. Call [Broker.Close] when the test ends.
 func NewBroker() *Broker { return new(Broker) }
 
-// open prepares the broker for its first connection.
-func (b *Broker) open() {
+// lock takes the broker's lock. The first call prepares the broker, so that the zero Broker works.
+func (b *Broker) lock() {
+	b.mu.Lock()
+	if b.queues != nil {
+		return
+	}
+	b.unlocked.L, b.deliveryLimit = &b.mu, deliveryLimit
 	b.connections, b.topics, b.subscriptions = map[*connection]bool{}, map[string]topic{}, map[subscriptionKey]*subscription{}
+	b.usedTopics, b.seen, b.failures = map[string]bool{}, map[node]idCache{}, map[failure]int{}
 	b.queues = map[string]*queue{deadLetters: b.newDeadLetterQueue()}
 }
 
 // Options returns new options that connect a Client to b, whatever its amqp:// URL. Only DialContext
-// is set, so you can set any other field, or copy that one to options of your own.
+// is set, so you can set any other field, or copy that one to options of your own. The socket from
+// DialContext also serves other AMQP clients, such as a connection from amqp.NewConn.
 func (b *Broker) Options() *amqpjms.ClientOptions {
 	return &amqpjms.ClientOptions{DialContext: b.dial}
 }
 
-func (b *Broker) dial(context.Context, string, string) (net.Conn, error) {
-	b.mu.Lock()
+func (b *Broker) dial(_ context.Context, network, _ string) (net.Conn, error) {
+	b.lock()
 	defer b.unlock()
-	if b.closed {
+	switch {
+	case b.closed:
 		return nil, errClosed
-	}
-	if b.queues == nil {
-		b.open()
+	case b.outages > 0:
+		return nil, &net.OpError{Op: "dial", Net: network, Err: errOutage}
 	}
 	return b.newConnection().socket, nil
 }
@@ -62,9 +77,9 @@ func (b *Broker) dial(context.Context, string, string) (net.Conn, error) {
 //
 // The result is empty for a queue that was never used, and for a topic.
 func (b *Broker) Messages(queue amqpjms.Destination) []amqpjms.View {
-	b.mu.Lock()
+	b.lock()
 	defer b.unlock()
-	q := b.queues[nameOf(queue)]
+	q := b.queues[nodeOf(queue).name]
 	if q == nil || queue.Kind.IsTopic() {
 		return nil
 	}
@@ -75,30 +90,10 @@ func (b *Broker) Messages(queue amqpjms.Destination) []amqpjms.View {
 	return views
 }
 
-// Cut ends every connection, as a network fault does. Answers on their way are lost, open transactions
-// roll back, temporary destinations end, and the messages that consumers hold return to their queues.
-// Clients reconnect by themselves. Cut returns when they have closed their ends, so a later Send never
-// has an unknown outcome because of it.
-func (b *Broker) Cut() {
-	b.mu.Lock()
-	cut := slices.Collect(maps.Keys(b.connections))
-	for _, c := range cut {
-		c.cut()
-	}
-	b.unlock()
-
-	// The wait has a limit, as a test's own wrapper of a socket may keep a Client from reading.
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	for _, c := range cut {
-		c.socket.awaitClose(ctx)
-	}
-}
-
 // Close cuts every connection, and refuses new ones. Clients keep trying to reconnect until they are
 // closed too. [Broker.Messages] still works, and further calls of Close do nothing.
 func (b *Broker) Close() {
-	b.mu.Lock()
+	b.lock()
 	b.closed = true
 	b.unlock()
 	b.Cut()
@@ -111,6 +106,7 @@ func (b *Broker) unlock() {
 		q.serve()
 	}
 	b.changed = nil
+	b.unlocked.Broadcast()
 }
 
 func (b *Broker) newID() int {

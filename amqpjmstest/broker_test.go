@@ -267,14 +267,7 @@ func TestImports(t *testing.T) {
 
 func TestTemporaryQueueEndsForALinkThatStatesNoKind(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Broker, _ *amqpjms.Client) {
-		ctx := t.Context()
-		socket, err := b.Options().DialContext(ctx, "tcp", "test")
-		require.NoError(t, err)
-		conn, err := amqp.NewConn(ctx, socket, &amqp.ConnOptions{SASLType: amqp.SASLTypeAnonymous()})
-		require.NoError(t, err)
-		defer conn.Close()
-		session, err := conn.NewSession(ctx, nil)
-		require.NoError(t, err)
+		ctx, session := t.Context(), plainSession(t, b)
 		owner, err := session.NewReceiver(ctx, "", &amqp.ReceiverOptions{DynamicAddress: true})
 		require.NoError(t, err)
 		sender, err := session.NewSender(ctx, owner.Address(), nil)

@@ -12,6 +12,7 @@ import (
 const (
 	product  = "apache-activemq-artemis"
 	maxFrame = 128 << 10
+	offers   = "sole-connection-for-container DELAYED_DELIVERY SHARED-SUBS ANONYMOUS-RELAY"
 )
 
 // A connection is the broker's end of a socket. As a [protocol.Handler], it passes what the client does to
@@ -40,6 +41,7 @@ func (b *Broker) newConnection() *connection {
 	}
 	c.socket = newSocket(c)
 	c.protocol = protocol.NewConn(c, c.socket.send)
+	c.protocol.CountBySession = true
 	b.connections[c] = true
 	return c
 }
@@ -51,11 +53,13 @@ func (c *connection) receive(f protocol.Frame) {
 	}
 }
 
-// cut loses the frames that the client has not read, and ends the connection. Unlike a network, it sends a
-// close. Only that tells a Client that its messages are back, for which UntilEmpty would wait 75 s.
-func (c *connection) cut() {
+// cut loses the frames that the client has not read, and ends the connection. It sends a close only if there
+// is a reason.
+func (c *connection) cut(reason error) {
 	c.socket.unread = nil
-	c.protocol.Close(protocol.Explained("amqp:connection:forced", "amqpjmstest: the connection was cut"))
+	if reason != nil {
+		c.protocol.Close(explained(reason))
+	}
 	c.end()
 }
 
@@ -76,7 +80,7 @@ func (c *connection) Open(o protocol.Open) protocol.Greeting {
 		}
 	}
 	c.clientID = o.Container
-	return protocol.Greeting{MaxFrame: maxFrame, Properties: map[string][]byte{"product": wire.AppendString(nil, product)}}
+	return protocol.Greeting{MaxFrame: maxFrame, Offers: offers, Properties: map[string][]byte{"product": wire.AppendString(nil, product)}}
 }
 
 func (c *connection) Begin(int) bool { return true }
@@ -91,7 +95,7 @@ func (c *connection) Attach(l *protocol.Link) {
 		err = c.attachSender(l, asked)
 	}
 	if err != nil {
-		l.Refuse(protocol.Explained(conditionOf(err), err.Error()))
+		l.Refuse(explained(err))
 	}
 }
 
@@ -130,6 +134,12 @@ func (c *connection) Detach(l *protocol.Link, closed bool) {
 type refusal struct{ condition, why string }
 
 func (r refusal) Error() string { return r.why }
+
+// conditionFailed is what Artemis gives where it has no better condition.
+const conditionFailed = "failed"
+
+// explained encodes an error for a detach or a close.
+func explained(err error) []byte { return protocol.Explained(conditionOf(err), err.Error()) }
 
 // conditionOf returns the condition with which the broker refuses a link or rejects a message.
 func conditionOf(err error) string {

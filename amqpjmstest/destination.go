@@ -24,24 +24,77 @@ func peerOf(address string) amqpjms.Peer {
 	return amqpjms.Artemis()
 }
 
-// nameOf returns the name of a destination, without any peer's prefix.
-func nameOf(d amqpjms.Destination) string {
-	address := cmp.Or(d.Address, d.Name)
-	return peerOf(address).Destination(address, d.Kind, amqpjms.Queue).Name
+// A node identifies a destination. A queue and a topic can have the same name.
+type node struct {
+	name  string // without any peer's prefix
+	topic bool
 }
 
-// resolve returns the destination that a link asks for, with its plain name. For a dynamic link it makes a
-// temporary one, which ends with that link. A destination of no kind is a queue.
+func nodeOf(d amqpjms.Destination) node {
+	d = plain(d, amqpjms.Queue)
+	return node{d.Name, d.Kind.IsTopic()}
+}
+
+// plain returns a destination with a kind, and a name that has no peer's prefix. If d has no kind, its
+// prefix decides, and then fallback.
+func plain(d amqpjms.Destination, fallback amqpjms.DestinationKind) amqpjms.Destination {
+	address := cmp.Or(d.Address, d.Name)
+	read := peerOf(address).Destination(address, d.Kind, fallback)
+	return cmp.Or(d.Kind, read.Kind).Named(read.Name)
+}
+
+// kindOf returns what a bare address names: a topic if only a topic has that name, and otherwise a queue.
+func (b *Broker) kindOf(address string) amqpjms.DestinationKind {
+	if b.queues[address] == nil && (b.usedTopics[address] || b.topics[address] != nil) {
+		return amqpjms.Topic
+	}
+	return amqpjms.Queue
+}
+
+// resolve returns the plain destination that a link asks for, which exists from then on. For a dynamic link
+// it makes a temporary one, which ends with that link.
 func (c *connection) resolve(l *protocol.Link, asked amqpjms.Destination) (amqpjms.Destination, error) {
-	d := cmp.Or(asked.Kind, amqpjms.Queue).Named(nameOf(asked))
+	b := c.broker
+	d := plain(asked, b.kindOf(asked.Name))
 	switch {
 	case l.Dynamic:
-		d = c.broker.newTemporary(d.Kind)
+		d = b.newTemporary(d.Kind)
 		c.temporaries[l], l.Address = d, d.Name
 	case d.Name == "":
 		return d, refusal{"amqp:not-implemented", "the link has no address"}
 	}
-	return d, c.broker.checkExists(d)
+	if err := cmp.Or(b.checkExists(d), b.checkMissing(d)); err != nil {
+		return d, err
+	}
+	b.create(d)
+	return d, nil
+}
+
+// addressee returns the plain destination of a message from a sender without an address. The kind is that
+// of the link, or else that of the message.
+func (b *Broker) addressee(encoded []byte, kind amqpjms.DestinationKind) (amqpjms.Destination, error) {
+	m := parse(encoded)
+	address := addressOf(m)
+	if address == "" {
+		return amqpjms.Destination{}, refusal{conditionFailed, "neither the link nor the message has an address"}
+	}
+	reader := amqpjms.Consumer{Peer: peerOf(address), Destination: b.kindOf(address).Named(address)}
+	stated, err := reader.ViewRaw(m, time.Now()).Destination()
+	return plain(cmp.Or(kind, stated.Kind).Named(address), amqpjms.Queue), err
+}
+
+// create makes a destination that checkExists has passed, if it is new.
+func (b *Broker) create(d amqpjms.Destination) {
+	switch {
+	case !d.Kind.IsTopic():
+		b.queue(d.Name)
+	case !isTemporary(d):
+		b.usedTopics[d.Name] = true
+	}
+}
+
+func isTemporary(d amqpjms.Destination) bool {
+	return d.Kind.IsTemporary() || strings.HasPrefix(d.Name, temporaryPrefix)
 }
 
 func (b *Broker) newTemporary(kind amqpjms.DestinationKind) amqpjms.Destination {
@@ -56,6 +109,7 @@ func (b *Broker) newTemporary(kind amqpjms.DestinationKind) amqpjms.Destination 
 
 // deleteTemporary deletes a temporary destination with its messages, and detaches its consumers.
 func (b *Broker) deleteTemporary(d amqpjms.Destination) {
+	delete(b.seen, nodeOf(d))
 	if !d.Kind.IsTopic() {
 		b.queues[d.Name].delete()
 		delete(b.queues, d.Name)
@@ -70,31 +124,12 @@ func (b *Broker) deleteTemporary(d amqpjms.Destination) {
 // checkExists returns an error for a temporary destination that is gone. All others exist on demand.
 func (b *Broker) checkExists(d amqpjms.Destination) error {
 	exists := d.Kind.IsTopic() && b.topics[d.Name] != nil || !d.Kind.IsTopic() && b.queues[d.Name] != nil
-	if !exists && (d.Kind.IsTemporary() || strings.HasPrefix(d.Name, temporaryPrefix)) {
-		return refusal{"amqp:not-found", d.String() + " does not exist"}
+	if !exists && isTemporary(d) {
+		return notFound(d)
 	}
 	return nil
 }
 
-// A letter is a message on its way to a destination.
-type letter struct {
-	from    string // the client id of its sender
-	to      amqpjms.Destination
-	encoded []byte
-}
-
-// check returns an error if the broker cannot take a letter.
-func (b *Broker) check(l letter) error {
-	return cmp.Or(b.checkExists(l.to), b.queues[deadLetters].Check(l.encoded, time.Now())) // all queues read alike
-}
-
-// route adds a letter that check has passed to its queue, or to the subscriptions of its topic.
-func (b *Broker) route(l letter) {
-	switch {
-	case b.checkExists(l.to) != nil: // it has ended during the letter's transaction
-	case l.to.Kind.IsTopic():
-		b.topics[l.to.Name].publish(l)
-	default:
-		b.queue(l.to.Name).add(l.encoded)
-	}
+func notFound(d amqpjms.Destination) error {
+	return refusal{"amqp:not-found", d.String() + " does not exist"}
 }

@@ -18,18 +18,46 @@
 //
 //   - A queue or topic exists as soon as it is used. A topic without subscriptions drops its messages.
 //   - A rejected message moves to the queue "DLQ". It stays there even if it expires or is rejected again.
-//   - So does a message whose tenth delivery fails. A delivery fails if its consumer hands it back as
-//     failed, or if its acceptance is rolled back. The retries of a Client are all part of one delivery.
+//   - So does a message whose tenth delivery fails; see [Broker.SetDeliveryLimit]. A delivery fails if its
+//     consumer hands it back as failed, or if its acceptance is rolled back. The retries of a Client are
+//     all part of one delivery.
 //   - A message that returns after a cut keeps its delivery count, so it does not look redelivered.
 //     Artemis counts some lost connections, but a handler cannot rely on that.
 //   - The consumers of a queue take turns. A group stays with its first consumer until that leaves.
-//   - A subscription selects on header fields by names such as AMQPriority; see [amqpjms.Consumer.Check].
+//   - Selectors can name header fields as AMQPriority and so on; see [amqpjms.Consumer.Check].
+//   - A message is accepted and dropped if its destination has had its _AMQ_DUPL_ID among the last 20,000.
+//     In a transaction it makes the commit fail.
 //
-// Unlike Artemis, it deletes a message that expires, refuses one for a temporary destination that has
-// ended, and changes only the delivery count of a dead letter. A selector on a queue cannot skip a message
-// of a group to get a later one, and a JMSXGroupSeq of -1 does not close a group. Selectors have only the
-// syntax of JMS. Wildcards and addresses of the form a::b are plain names. The Broker has no permissions
-// and no TLS, and its queues are never full.
+// # Faults
+//
+// [Broker.Fail] makes one queue or topic [Missing], [Refusing] or [Full]. [Broker.Outage] takes the network
+// away for as long as a test likes, and [Broker.Cut] ends the connections once. No fault keeps the broker
+// from moving a message to DLQ.
+//
+// # Other clients
+//
+// The socket from Options().DialContext serves any AMQP 1.0 client: pass it to amqp.NewConn, or relay a
+// loopback port to it. The Broker sends no heartbeats, so switch off the idle timeout of a client behind a
+// relay. A sender without an address sends each message to the address in its field "to", and is never
+// held up by a destination that is Full. An address that comes without a kind names a topic if a topic
+// of that name has been used, and no queue.
+//
+// # Differences from Artemis
+//
+//   - A new address without a kind is a queue. Artemis makes it a topic, which drops the messages.
+//   - A queue and a topic can have the same name. Artemis refuses a subscriber to a queue's name.
+//   - The prefixes of the predefined peers are no part of a name, so "queue://x" is the queue "x".
+//     Wildcards and addresses of the form a::b are plain names.
+//   - A delayed message that is due has the place of its arrival. Artemis puts it ahead of those that wait.
+//   - An expired message is deleted, and one for a temporary destination that has ended is refused. A dead
+//     letter differs from its message only in the delivery count.
+//   - Selectors have only the syntax and the rules of JMS: n / 2 = 3 is true for an n of 7, and s <> 5 is
+//     false for a string. Artemis says the opposite of both. A subscription also knows JMSPriority and the like.
+//   - A selector on a queue cannot skip a message of a group to get a later one, and a JMSXGroupSeq of -1
+//     does not close a group.
+//   - A fault applies at once, and deletes nothing. Artemis lets the senders of a full queue use up their
+//     credit, and rejects messages for a deleted queue with the condition "failed" if their link is open.
+//   - There are no permissions and no TLS, and a queue never fills up by itself.
 //
 // A Client whose ClientOptions.Peer is set refuses what that peer lacks, such as a delay for RabbitMQ.
 // The Broker understands the addresses of each predefined peer, but takes on none of its habits.

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/amqpjmstest"
 )
@@ -76,6 +78,58 @@ func ExampleBroker_Cut() {
 	})
 	fmt.Println(calls, "calls,", client.Status().Reconnects, "reconnect,", err)
 	// Output: 2 calls, 1 reconnect, <nil>
+}
+
+// A send fails while its queue is Refusing, and waits while it is Full.
+func ExampleBroker_Fail() {
+	broker := amqpjmstest.NewBroker()
+	defer broker.Close()
+	client, err := amqpjms.Dial(context.Background(), "amqp://test", broker.Options())
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(context.Background())
+
+	orders := amqpjms.Queue.Named("orders")
+	mend := broker.Fail(orders, amqpjmstest.Refusing)
+	_, err = client.Send(context.Background(), amqpjms.Producer{Destination: orders}, newOrder("apples", 3))
+	fmt.Println("refused:", errors.Is(err, amqpjms.ErrNotAccepted))
+	mend()
+
+	mend = broker.Fail(orders, amqpjmstest.Full)
+	time.AfterFunc(10*time.Millisecond, mend) // Send waits for this
+	_, err = client.Send(context.Background(), amqpjms.Producer{Destination: orders}, newOrder("apples", 3))
+	fmt.Println("error:", err, "orders:", len(broker.Messages(orders)))
+	// Output:
+	// refused: true
+	// error: <nil> orders: 1
+}
+
+// A program that uses go-amqp without a Client gets its socket from the options.
+func ExampleBroker_Options() {
+	ctx := context.Background()
+	broker := amqpjmstest.NewBroker()
+	defer broker.Close()
+	socket, err := broker.Options().DialContext(ctx, "tcp", "test")
+	if err != nil {
+		log.Fatal(err)
+	}
+	conn, err := amqp.NewConn(ctx, socket, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer conn.Close()
+	session, err := conn.NewSession(ctx, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	sender, err := session.NewSender(ctx, "orders", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	err = sender.Send(ctx, &amqp.Message{Value: "3 apples"}, nil)
+	fmt.Println("error:", err, "orders:", len(broker.Messages(amqpjms.Queue.Named("orders"))))
+	// Output: error: <nil> orders: 1
 }
 
 // A handler is a function of a View, so a test can call it directly.

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -35,6 +36,19 @@ func dial(t *testing.T, url string, o *amqpjms.ClientOptions) *amqpjms.Client {
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, c.Close(context.Background())) })
 	return c
+}
+
+// plainSession returns a session on a connection of go-amqp.
+func plainSession(t *testing.T, b *Broker) *amqp.Session {
+	t.Helper()
+	socket, err := b.Options().DialContext(t.Context(), "tcp", "test")
+	require.NoError(t, err)
+	conn, err := amqp.NewConn(t.Context(), socket, &amqp.ConnOptions{SASLType: amqp.SASLTypeAnonymous()})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = conn.Close() }) // it may have been cut
+	session, err := conn.NewSession(t.Context(), nil)
+	require.NoError(t, err)
+	return session
 }
 
 func send(t *testing.T, c *amqpjms.Client, p amqpjms.Producer, texts ...string) {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/amqpjms/amqpjms"
-	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
 	"github.com/amqpjms/amqpjms/internal/refqueue"
 )
 
@@ -34,7 +33,7 @@ func (b *Broker) queue(name string) *queue {
 }
 
 func (b *Broker) newQueue() *queue {
-	return b.newQueueWith(refqueue.Options{DeliveryLimit: deliveryLimit})
+	return b.newQueueWith(refqueue.Options{DeliveryLimit: b.deliveryLimit})
 }
 
 func (b *Broker) newDeadLetterQueue() *queue {
@@ -54,7 +53,7 @@ func undelivered(encoded []byte) []byte {
 	return append(m.Header.AppendTo(nil), m.Rest...)
 }
 
-// add adds a message that [Broker.check] has passed.
+// add adds a message that [sender.read] has passed.
 func (q *queue) add(encoded []byte) {
 	_ = q.Publish(encoded, time.Now())
 	q.touch()
@@ -96,7 +95,7 @@ func (q *queue) deliverOne(now time.Time) bool {
 }
 
 func (q *queue) wake() {
-	q.broker.mu.Lock()
+	q.broker.lock()
 	defer q.broker.unlock()
 	q.touch()
 }
@@ -104,6 +103,6 @@ func (q *queue) wake() {
 // delete detaches the receivers of a queue that the broker is about to forget.
 func (q *queue) delete() {
 	for _, r := range q.receivers {
-		r.link.Detach(true, protocol.Explained("amqp:resource-deleted", "the temporary destination has ended"))
+		r.evict()
 	}
 }

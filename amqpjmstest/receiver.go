@@ -13,21 +13,30 @@ import (
 type receiver struct {
 	conn         *connection
 	link         *protocol.Link
+	from         amqpjms.Destination
+	evicted      bool // the broker has detached it
 	queue        *queue
 	subscription *subscription // nil unless the source is a topic
 	consumer     *refqueue.Consumer
 	unsettled    map[uint32]amqpjms.Ref // by delivery-id
 }
 
-func (c *connection) attachReceiver(l *protocol.Link, asked amqpjms.Link) (err error) {
+func (c *connection) attachReceiver(l *protocol.Link, asked amqpjms.Link) error {
 	from, _ := asked.Consumer(amqpjms.Artemis(), c.clientID)
-	if _, err := amqpjms.ParseSelector(from.Selector); err != nil { // before anything is made
+	matches, err := parseSelector(from.Selector) // before anything is made
+	if err != nil {
 		return err
+	}
+	if asked.NoTerminus {
+		if from, err = c.broker.findSubscription(from); err != nil {
+			return err
+		}
+		l.Address = from.Destination.Name
 	}
 	if from.Destination, err = c.resolve(l, from.Destination); err != nil {
 		return err
 	}
-	r := &receiver{conn: c, link: l, unsettled: map[uint32]amqpjms.Ref{}}
+	r := &receiver{conn: c, link: l, from: from.Destination, unsettled: map[uint32]amqpjms.Ref{}}
 	if from.Destination.Kind.IsTopic() {
 		if r.subscription, err = c.broker.subscribe(from); err != nil {
 			return err
@@ -36,7 +45,9 @@ func (c *connection) attachReceiver(l *protocol.Link, asked amqpjms.Link) (err e
 	} else {
 		r.queue = c.broker.queue(from.Destination.Name)
 	}
-	if r.consumer, err = r.queue.Attach(asked); err != nil {
+	if asked.Selector != "" {
+		r.consumer = r.queue.AttachFunc(asked, matches)
+	} else if r.consumer, err = r.queue.Attach(asked); err != nil {
 		return err
 	}
 	c.receivers[l], r.queue.receivers = r, append(r.queue.receivers, r)
@@ -103,8 +114,16 @@ func outcomeOf(s protocol.State) amqpjms.Outcome {
 	return amqpjms.ModifiedFailed // also the default outcome of a JMS link
 }
 
-// detach takes back the receiver's messages. A subscription ends with its last receiver, unless it is
-// durable and the link is not closed.
+// evict closes the link because its source is gone.
+func (r *receiver) evict() {
+	if !r.evicted {
+		r.evicted = true
+		r.link.Detach(true, protocol.Explained("amqp:resource-deleted", r.from.String()+" was deleted"))
+	}
+}
+
+// detach takes back the receiver's messages. A subscription ends with its last receiver, but a durable one
+// only if the client has chosen to close the link.
 func (r *receiver) detach(closed bool) {
 	q := r.queue
 	for _, ref := range r.unsettled {
@@ -113,7 +132,7 @@ func (r *receiver) detach(closed bool) {
 	r.consumer.Close()
 	q.receivers = slices.DeleteFunc(q.receivers, func(other *receiver) bool { return other == r })
 	q.touch()
-	if s := r.subscription; s != nil && len(q.receivers) == 0 && (closed || !s.key.durable) {
+	if s := r.subscription; s != nil && len(q.receivers) == 0 && (closed && !r.evicted || !s.key.durable) {
 		r.conn.broker.unsubscribe(s)
 	}
 }

@@ -1,7 +1,6 @@
 package amqpjmstest
 
 import (
-	"context"
 	"io"
 	"net"
 	"slices"
@@ -17,10 +16,10 @@ import (
 // It ignores deadlines. A connection cannot fall silent, and its heartbeats would slow down a long sleep
 // in virtual time, and hide a deadlock from synctest.
 type socket struct {
-	conn   *connection
-	closed chan struct{} // by the client
+	conn *connection
 
 	// The broker's lock guards these.
+	closed   bool // by the client
 	readable sync.Cond
 	written  []byte           // the start of the client's next frame
 	unread   []protocol.Frame // from the broker
@@ -28,7 +27,7 @@ type socket struct {
 }
 
 func newSocket(c *connection) *socket {
-	return &socket{conn: c, closed: make(chan struct{}), readable: sync.Cond{L: &c.broker.mu}}
+	return &socket{conn: c, readable: sync.Cond{L: &c.broker.mu}}
 }
 
 // send passes a frame of the broker to the client.
@@ -42,7 +41,7 @@ func (s *socket) Read(p []byte) (int, error) {
 	defer s.conn.broker.mu.Unlock()
 	for len(s.reading) == 0 {
 		switch {
-		case s.isClosed():
+		case s.closed:
 			return 0, net.ErrClosed
 		case len(s.unread) > 0:
 			s.reading, s.unread[0] = s.unread[0], nil
@@ -60,9 +59,9 @@ func (s *socket) Read(p []byte) (int, error) {
 
 // Write loses what it gets after the broker has ended the connection. The client learns of that by reading.
 func (s *socket) Write(p []byte) (int, error) {
-	s.conn.broker.mu.Lock()
+	s.conn.broker.lock()
 	defer s.conn.broker.unlock()
-	if s.isClosed() {
+	if s.closed {
 		return 0, net.ErrClosed
 	}
 	for s.written = append(s.written, p...); !s.conn.ended; {
@@ -81,29 +80,13 @@ func (s *socket) Write(p []byte) (int, error) {
 }
 
 func (s *socket) Close() error {
-	s.conn.broker.mu.Lock()
+	s.conn.broker.lock()
 	defer s.conn.broker.unlock()
-	if !s.isClosed() {
-		close(s.closed)
+	if !s.closed {
+		s.closed = true
 		s.conn.end()
 	}
 	return nil
-}
-
-func (s *socket) isClosed() bool {
-	select {
-	case <-s.closed:
-		return true
-	default:
-		return false
-	}
-}
-
-func (s *socket) awaitClose(ctx context.Context) {
-	select {
-	case <-s.closed:
-	case <-ctx.Done():
-	}
 }
 
 func (*socket) SetDeadline(time.Time) error      { return nil }

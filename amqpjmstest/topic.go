@@ -2,7 +2,6 @@ package amqpjmstest
 
 import (
 	"strconv"
-	"strings"
 
 	"github.com/amqpjms/amqpjms"
 )
@@ -12,10 +11,10 @@ type topic map[*subscription]bool
 
 // A subscription is a queue that gets copies of a topic's messages.
 type subscription struct {
-	key      subscriptionKey
-	terms    terms
-	selector amqpjms.Selector
-	queue    *queue
+	key     subscriptionKey
+	terms   terms
+	matches func(amqpjms.View) bool
+	queue   *queue
 }
 
 // A subscriptionKey identifies a subscription that has a name [jms 8.3]. Without a client id, all
@@ -23,6 +22,10 @@ type subscription struct {
 type subscriptionKey struct {
 	clientID, name string
 	durable        bool
+}
+
+func (k subscriptionKey) errInUse() error {
+	return refusal{"amqp:resource-locked", "subscription " + strconv.Quote(k.name) + " is in use"}
 }
 
 // terms are what all consumers of a subscription must agree on.
@@ -35,7 +38,7 @@ type terms struct {
 // subscribe returns the subscription of a consumer. One with other terms is replaced, unless it is in
 // use [jms 8.3.3].
 func (b *Broker) subscribe(c amqpjms.Consumer) (*subscription, error) {
-	selector, err := amqpjms.ParseSelector(c.Selector)
+	matches, err := parseSelector(c.Selector)
 	if err != nil {
 		return nil, err
 	}
@@ -45,11 +48,11 @@ func (b *Broker) subscribe(c amqpjms.Consumer) (*subscription, error) {
 		case s.terms == wanted && (c.Shared || !inUse):
 			return s, nil
 		case inUse:
-			return nil, refusal{"amqp:resource-locked", "subscription " + strconv.Quote(key.name) + " is in use"}
+			return nil, key.errInUse()
 		}
 		b.unsubscribe(s)
 	}
-	s := &subscription{key: key, terms: wanted, selector: selector, queue: b.newQueue()}
+	s := &subscription{key: key, terms: wanted, matches: matches, queue: b.newQueue()}
 	if key.name != "" {
 		b.subscriptions[key] = s
 	}
@@ -60,12 +63,26 @@ func (b *Broker) subscribe(c amqpjms.Consumer) (*subscription, error) {
 	return s, nil
 }
 
+// findSubscription completes the consumer of a link without a source, which JMS clients attach and close
+// to delete a durable subscription. That must exist, and have no consumer [jms 8.3.3].
+func (b *Broker) findSubscription(c amqpjms.Consumer) (amqpjms.Consumer, error) {
+	s := b.subscriptions[subscriptionKey{c.ClientID, c.Subscription, true}]
+	switch {
+	case s == nil:
+		return c, refusal{"amqp:not-found", "subscription " + strconv.Quote(c.Subscription) + " does not exist"}
+	case len(s.queue.receivers) > 0:
+		return c, s.key.errInUse()
+	}
+	c.Destination, c.Selector, c.Shared, c.NoLocal = s.terms.topic, s.terms.selector, s.terms.shared, s.terms.noLocal
+	return c, nil
+}
+
 // unsubscribe deletes a subscription with its messages.
 func (b *Broker) unsubscribe(s *subscription) {
 	s.queue.delete()
 	delete(b.subscriptions, s.key)
 	d := s.terms.topic
-	if delete(b.topics[d.Name], s); len(b.topics[d.Name]) == 0 && !d.Kind.IsTemporary() {
+	if delete(b.topics[d.Name], s); len(b.topics[d.Name]) == 0 && !isTemporary(d) {
 		delete(b.topics, d.Name)
 	}
 }
@@ -85,33 +102,5 @@ func (s *subscription) selects(l letter) bool {
 	case s.terms.selector == "":
 		return true
 	}
-	v := viewOf(l.encoded, l.to)
-	if strings.Contains(s.terms.selector, "AMQ") {
-		v = withArtemisNames(v)
-	}
-	return s.selector.Matches(v)
-}
-
-// withArtemisNames adds the names by which Artemis's subscriptions select on header fields, as properties.
-// [amqpjms.Consumer.Check] insists on those.
-func withArtemisNames(v amqpjms.View) amqpjms.View {
-	durable := "NON_DURABLE"
-	if v.DeliveryMode() == amqpjms.Persistent {
-		durable = "DURABLE"
-	}
-	id, _ := v.MessageID() // a field that is malformed counts as unset
-	timestamp, _ := v.Timestamp()
-	expiration, _ := v.Expiration()
-	add := amqpjms.Change{ApplicationProperties: []amqpjms.Entry{
-		{Name: "AMQDurable", Value: durable},
-		{Name: "AMQExpiration", Value: expiration},
-		{Name: "AMQPriority", Value: int32(v.Priority())},
-		{Name: "AMQTimestamp", Value: timestamp},
-		{Name: "AMQUserID", Value: id.JMSMessageID()},
-	}}
-	encoded, err := add.AppendTo(nil, parse(v.Encoded()))
-	if err != nil { // its properties are malformed
-		return v
-	}
-	return viewOf(encoded, amqpjms.Destination{})
+	return s.matches(viewOf(l.encoded, l.to))
 }

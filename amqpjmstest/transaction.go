@@ -16,6 +16,7 @@ type transaction struct {
 	letters     []letter
 	accepted    refqueue.Transaction
 	sources     map[*queue]bool // of the accepted messages
+	failure     error           // why it cannot commit, or nil
 }
 
 func (t *transaction) accept(r *receiver, ref amqpjms.Ref) {
@@ -34,6 +35,9 @@ func (c *connection) control(coordinator *protocol.Link, control protocol.Contro
 		return rejected(errNoTransaction)
 	case control.Fail:
 		c.rollBack(id)
+	case c.transactions[id].failure != nil:
+		defer c.rollBack(id)
+		return rejected(c.transactions[id].failure)
 	default:
 		c.commit(id)
 	}

@@ -28,12 +28,17 @@ func View(m *amqpjms.Message) (amqpjms.View, error) {
 // viewOf reads a message of a queue as a Client does.
 func viewOf(encoded []byte, from amqpjms.Destination) amqpjms.View {
 	m := parse(encoded)
-	to, _ := m.Property(amqpjms.FieldTo) // if it is malformed, the View says so
-	address, _ := to.Text()
-	return amqpjms.Consumer{Peer: peerOf(address), Destination: from}.ViewRaw(m, time.Now())
+	return amqpjms.Consumer{Peer: peerOf(addressOf(m)), Destination: from}.ViewRaw(m, time.Now())
 }
 
-// parse returns the sections of a message that [Broker.check] has passed.
+// addressOf returns the field "to" of a message, or "" if that is absent or malformed.
+func addressOf(m *amqpjms.RawMessage) string {
+	to, _ := m.Property(amqpjms.FieldTo)
+	address, _ := to.Text()
+	return address
+}
+
+// parse returns the sections of a message that [sender.read] has passed.
 func parse(encoded []byte) *amqpjms.RawMessage {
 	m := new(amqpjms.RawMessage)
 	_ = m.Parse(encoded)

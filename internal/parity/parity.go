@@ -28,7 +28,8 @@ type Scenario struct {
 
 // Scenarios returns the table.
 func Scenarios() []Scenario {
-	return slices.Concat(queueScenarios(), deliveryScenarios(), topicScenarios(), requestScenarios(), transactionScenarios())
+	return slices.Concat(queueScenarios(), deliveryScenarios(), topicScenarios(), requestScenarios(), transactionScenarios(),
+		addressScenarios(), faultScenarios())
 }
 
 // A Broker is the one that a scenario runs on.
@@ -36,6 +37,11 @@ type Broker struct {
 	URL     string
 	Options func() *amqpjms.ClientOptions
 	Cut     func() // ends the connections that were made with Options
+
+	// These set up the faults of amqpjmstest. Refusing needs a queue that has a message, and Full one without senders.
+	Missing, Refusing, Full func(amqpjms.Destination) (mend func())
+	Outage                  func() (end func())
+	SetDeliveryLimit        func(queue amqpjms.Destination, n int) // other queues may get it too
 }
 
 // Run returns the scenario's notes. It uses destinations of its own, except for DLQ.

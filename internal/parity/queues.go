@@ -87,6 +87,17 @@ func queueScenarios() []Scenario {
 			w.note("%v", w.rest(w.client, from(w.queue)))
 		},
 	}, {
+		Name:      "a delayed message that is due has the place of its arrival",
+		Want:      "a delayed b",
+		OnArtemis: "delayed a b",
+		run: func(w *world) {
+			w.send(w.queue, "a")
+			w.sendWith(amqpjms.Producer{Destination: w.queue, DeliveryDelay: 300 * time.Millisecond}, w.message("delayed"))
+			w.send(w.queue, "b")
+			w.awaitDue("text = 'delayed'")
+			w.note("%v", w.take(w.client, from(w.queue), 3))
+		},
+	}, {
 		Name: "an expired message is not delivered", // [jms 7.8]
 		Want: "fresh",
 		run: func(w *world) {
@@ -102,6 +113,28 @@ func queueScenarios() []Scenario {
 			w.send(w.queue, "a", "b", "c", "d")
 			w.note("%v", w.rest(w.client, amqpjms.Consumer{Destination: w.queue, Selector: "text IN ('b', 'd') AND JMSPriority = 4"}))
 			w.note("%v", w.rest(w.client, from(w.queue)))
+		},
+	}, {
+		Name: "a selector on a queue knows Artemis's names of header fields",
+		Want: "urgent; a",
+		run: func(w *world) {
+			w.send(w.queue, "a")
+			w.sendWith(amqpjms.Producer{Destination: w.queue, Priority: amqpjms.Some[uint8](9)}, w.message("urgent"))
+			w.note("%v", w.rest(w.client, amqpjms.Consumer{Destination: w.queue, Selector: "AMQPriority > 4 AND AMQDurable = 'DURABLE'"}))
+			w.note("%v", w.rest(w.client, amqpjms.Consumer{Destination: w.queue, Selector: "AMQPriority = 4"}))
+		},
+	}, {
+		Name:      "a selector divides and compares as JMS does", // [jms 3.8.1.1]
+		Want:      "a; none",
+		OnArtemis: "none; b",
+		run: func(w *world) {
+			a, b := w.message("a"), w.message("b")
+			a.Properties, b.Properties = []amqpjms.Entry{{Name: "n", Value: 7}}, []amqpjms.Entry{{Name: "s", Value: "five"}}
+			w.sendWith(amqpjms.Producer{Destination: w.queue}, a)
+			w.sendWith(amqpjms.Producer{Destination: w.queue}, b)
+			for _, selector := range []string{"n / 2 = 3", "s <> 5"} {
+				w.note("%v", w.rest(w.client, amqpjms.Consumer{Destination: w.queue, Selector: selector}))
+			}
 		},
 	}, {
 		Name: "a malformed selector is refused",
@@ -143,6 +176,15 @@ func queueScenarios() []Scenario {
 			w.note("%v", w.rest(w.client, from(w.queue)))
 		},
 	}}
+}
+
+// awaitDue waits until a browser sees a message of the queue.
+func (w *world) awaitDue(selector string) {
+	w.t.Helper()
+	for len(w.rest(w.client, amqpjms.Consumer{Destination: w.queue, Browse: true, Selector: selector})) == 0 {
+		w.must(w.ctx.Err())
+		time.Sleep(50 * time.Millisecond)
+	}
 }
 
 // sendInGroup sends messages of one group to the queue.

@@ -56,9 +56,7 @@ func (w *world) makeTemporary(kind amqpjms.DestinationKind) (_ amqpjms.Destinati
 	w.must(err)
 	options, err := link.SenderOptions()
 	w.must(err)
-	session, err := w.dialPlain().NewSession(w.ctx, nil)
-	w.must(err)
-	sender, err := session.NewSender(w.ctx, "", options)
+	sender, err := w.plainSession().NewSender(w.ctx, "", options)
 	w.must(err)
 	return kind.Named(sender.Address()), func() { w.must(sender.Close(w.ctx)) }
 }

@@ -36,6 +36,18 @@ func (q *Queue) Attach(link amqpjms.Link) (*Consumer, error) {
 			return selector.Matches(reader.ViewRaw(q.parse(e.message), time.UnixMilli(e.arrived)))
 		}
 	}
+	return q.open(c, link), nil
+}
+
+// AttachFunc is like Attach for a broker with selectors of its own: matches replaces the link's selector.
+func (q *Queue) AttachFunc(link amqpjms.Link, matches func(amqpjms.View) bool) *Consumer {
+	reader := amqpjms.Consumer{NodeDefault: q.options.NodeDefault}
+	selects := func(e entry) bool { return matches(reader.ViewRaw(q.parse(e.message), time.UnixMilli(e.arrived))) }
+	return q.open(&Consumer{q: q, selects: selects, preSettled: link.PreSettled}, link)
+}
+
+// open lets a new consumer browse, or take part in the groups.
+func (q *Queue) open(c *Consumer, link amqpjms.Link) *Consumer {
 	// Subscribers ask for copies too, so Link.Consumer decides who browses. It reads only receivers.
 	link.Receiver = true
 	if asked, _ := link.Consumer(amqpjms.Peer{}, ""); asked.Browse {
@@ -44,7 +56,7 @@ func (q *Queue) Attach(link amqpjms.Link) (*Consumer, error) {
 		c.member = q.groups.Open(c.selects)
 		q.members[c.member] = true
 	}
-	return c, nil
+	return c
 }
 
 // Next returns the consumer's next message, and false if there is none for it now.

@@ -86,6 +86,9 @@ func New(o Options) *Queue {
 	return q
 }
 
+// SetDeliveryLimit changes [Options.DeliveryLimit] for the deliveries that fail from now on.
+func (q *Queue) SetDeliveryLimit(n int32) { q.options.DeliveryLimit = n }
+
 // Publish adds a message that arrives now, and keeps encoded. After an error the queue is
 // unchanged, and the broker rejects the message.
 func (q *Queue) Publish(encoded []byte, now time.Time) error {

@@ -1,0 +1,192 @@
+package amqpjmstest
+
+import (
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
+)
+
+// A Fault is a way in which a queue or topic fails; see [Broker.Fail]. The zero Fault is none.
+type Fault int
+
+const (
+	// Missing refuses links to the destination with amqp:not-found, and closes those that exist.
+	// A send fails with [amqpjms.ErrNotSent]. A new Consume returns the error, and one that
+	// is running keeps trying to attach.
+	Missing Fault = iota + 1
+
+	// Refusing rejects messages for the destination with amqp:resource-limit-exceeded. A send
+	// fails with [amqpjms.ErrNotSent] and [amqpjms.ErrNotAccepted]. Consumers go on.
+	Refusing
+
+	// Full takes the credit of the destination's senders, and gives them none. A send waits, and
+	// fails with [amqpjms.ErrNotSent] if its context ends first. Consumers go on, but make no room.
+	Full
+)
+
+// A failure is a Fault of a destination.
+type failure struct {
+	node  node
+	fault Fault
+}
+
+// Fail gives a queue or topic a fault until mend is called. The destination need not exist yet, and it
+// keeps its messages and durable subscriptions. Fail returns when the Clients know of the fault, so it
+// applies to every later send.
+//
+// Faults can overlap, and each lasts until its own mend. Further calls of mend do nothing, and so does
+// Fail for a Fault that is none of the three. A destination of no kind is a queue.
+func (b *Broker) Fail(d amqpjms.Destination, f Fault) (mend func()) {
+	b.lock()
+	failed := failure{nodeOf(d), f}
+	b.failures[failed]++
+	told := b.announce(failed)
+	b.unlock()
+	b.awaitClients(func() bool { return !slices.ContainsFunc(told, (*protocol.Link).Awaited) })
+
+	return sync.OnceFunc(func() {
+		b.lock()
+		defer b.unlock()
+		if b.failures[failed]--; b.failures[failed] == 0 {
+			delete(b.failures, failed)
+		}
+		for _, s := range b.sendersTo(failed.node) {
+			s.renewCredit()
+		}
+	})
+}
+
+// announce applies a new failure to the links that exist, and returns those whose clients must answer.
+func (b *Broker) announce(f failure) (told []*protocol.Link) {
+	for _, s := range b.sendersTo(f.node) {
+		switch f.fault {
+		case Missing:
+			s.link.Detach(true, explained(notFound(s.to)))
+		case Full:
+			s.link.Recall()
+		}
+		told = append(told, s.link)
+	}
+	for c := range b.connections {
+		for _, r := range c.receivers {
+			if f.fault == Missing && nodeOf(r.from) == f.node {
+				r.evict()
+				told = append(told, r.link)
+			}
+		}
+	}
+	return told
+}
+
+// sendersTo returns the senders to a node that the broker has not detached.
+func (b *Broker) sendersTo(n node) (senders []*sender) {
+	for c := range b.connections {
+		for _, s := range c.senders {
+			if !s.to.IsZero() && nodeOf(s.to) == n && !s.link.Detached() {
+				senders = append(senders, s)
+			}
+		}
+	}
+	return senders
+}
+
+func (b *Broker) has(d amqpjms.Destination, f Fault) bool {
+	return len(b.failures) > 0 && b.failures[failure{nodeOf(d), f}] > 0
+}
+
+// checkMissing returns an error for a destination that is Missing.
+func (b *Broker) checkMissing(d amqpjms.Destination) error {
+	if b.has(d, Missing) {
+		return notFound(d)
+	}
+	return nil
+}
+
+// checkFaults returns an error if a fault keeps a destination from taking a message.
+func (b *Broker) checkFaults(d amqpjms.Destination) error {
+	if err := b.checkMissing(d); err != nil || !b.has(d, Refusing) {
+		return err
+	}
+	return refusal{"amqp:resource-limit-exceeded", d.String() + " refuses messages"}
+}
+
+// Outage makes the network fail until end is called. Connections break as in [Broker.Cut], but clients
+// read EOF without a close, and dialing fails. The queues and durable subscriptions keep all messages.
+// Dial returns an error. Clients that are running keep trying to reconnect, and a send waits for that.
+//
+// Outages can overlap, and the network returns with the end of the last. Further calls of end do nothing.
+func (b *Broker) Outage() (end func()) {
+	b.lock()
+	b.outages++
+	b.unlock()
+	b.disconnect(nil)
+	return sync.OnceFunc(func() {
+		b.lock()
+		defer b.unlock()
+		b.outages--
+	})
+}
+
+// Cut ends every connection. Answers on their way are lost, open transactions roll back, temporary
+// destinations end, and the messages that consumers hold return to their queues. Clients reconnect by
+// themselves. Cut returns when they have closed their ends, so a later Send never has an unknown outcome
+// because of it.
+//
+// Unlike a network that fails, Cut sends a close, which tells a Client that its messages are back. So
+// UntilEmpty can end at once, where after a real fault it may wait 75 s. [Broker.Outage] is that fault.
+func (b *Broker) Cut() {
+	b.disconnect(refusal{"amqp:connection:forced", "amqpjmstest: the connection was cut"})
+}
+
+// disconnect cuts every connection, with a close that gives the reason unless that is nil.
+func (b *Broker) disconnect(reason error) {
+	b.lock()
+	var cut []*socket
+	for c := range b.connections {
+		c.cut(reason)
+		cut = append(cut, c.socket)
+	}
+	b.unlock()
+	b.awaitClients(func() bool { return !slices.ContainsFunc(cut, func(s *socket) bool { return !s.closed }) })
+}
+
+// awaitLimit ends the wait for a client, as a test's own wrapper of a socket may keep it from reading.
+const awaitLimit = time.Second
+
+// awaitClients waits until noticed, which it calls under the lock, reports that the clients have answered.
+func (b *Broker) awaitClients(noticed func() bool) {
+	b.lock()
+	defer b.unlock()
+	late := false
+	defer time.AfterFunc(awaitLimit, func() {
+		b.lock()
+		defer b.unlock()
+		late = true
+	}).Stop()
+	for !late && !noticed() {
+		b.unlocked.Wait()
+	}
+}
+
+// SetDeliveryLimit sets how many deliveries of a message may fail before it moves to the queue "DLQ". The
+// limit is 10 at first, and 0 or less means none. It applies to all queues and subscriptions except DLQ,
+// from the next failure of each message.
+func (b *Broker) SetDeliveryLimit(n int) {
+	b.lock()
+	defer b.unlock()
+	b.deliveryLimit = int32(min(max(n, 0), math.MaxInt32))
+	for name, q := range b.queues {
+		if name != deadLetters {
+			q.SetDeliveryLimit(b.deliveryLimit)
+		}
+	}
+	for _, t := range b.topics {
+		for s := range t {
+			s.queue.SetDeliveryLimit(b.deliveryLimit)
+		}
+	}
+}
