@@ -4,6 +4,7 @@ package amqpjms_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"log/slog"
@@ -44,6 +45,10 @@ func Subscribe(ctx context.Context, c *amqpjms.Client, from amqpjms.Consumer, o 
 	})
 }
 
+// Retry is a Nack that keeps the message in this process. It comes out of the channel again after
+// ConsumeOptions.Backoff, and the broker counts no failed delivery.
+func (d Delivery) Retry() { d.end(errors.New("the subscriber has asked for a retry")) }
+
 // A library turns Consume into a channel of messages with Ack and Nack.
 func Example_wrapper() {
 	broker := amqpjmstest.NewBroker()
@@ -67,6 +72,7 @@ func Example_wrapper() {
 	}}
 	go func() { ended <- Subscribe(ctx, client, amqpjms.Consumer{Destination: orders}, o, deliveries) }()
 	(<-deliveries).Nack()
+	(<-deliveries).Retry() // still the second delivery
 	(<-deliveries).Ack()
 	unsubscribe() // before the Client is closed
 	fmt.Println("ended:", <-ended, "left:", len(broker.Messages(orders)))

@@ -2,16 +2,51 @@ package clienttest
 
 import (
 	"context"
+	"errors"
+	"log/slog"
+	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/amqpjmstest"
 	"github.com/stretchr/testify/require"
 )
 
 // These tests show what "Wrapping the Client" in docs/libraries.md says.
+
+// One replica fails every message for a minute, and is then stopped. The other one takes a second for each.
+func TestRetryKeepsWhatNackLosesToTheDeliveryLimit(t *testing.T) {
+	for failure, loses := range map[error]bool{amqpjms.ErrRedeliver: true, errors.New("retry"): false} {
+		synctest.Test(t, func(t *testing.T) {
+			broker := amqpjmstest.NewBroker()
+			defer broker.Close()
+			o := broker.Options()
+			o.Logger = slog.New(slog.DiscardHandler)
+			c := must(amqpjms.Dial(t.Context(), "amqp://test", o))
+			defer c.Close(context.Background())
+			must(c.SendAll(t.Context(), toQueue("q"), slices.Repeat([]*amqpjms.Message{amqpjms.NewText("")}, 20)))
+
+			var handled atomic.Int64
+			go c.Consume(t.Context(), fromQueue("q"), nil, func(context.Context, amqpjms.View) error {
+				time.Sleep(time.Second)
+				handled.Add(1)
+				return nil
+			})
+			sick, stop := context.WithTimeout(t.Context(), time.Minute)
+			defer stop()
+			require.NoError(t, c.Consume(sick, fromQueue("q"), nil, func(context.Context, amqpjms.View) error { return failure }))
+			time.Sleep(time.Minute)
+
+			dead := len(broker.Messages(amqpjms.Queue.Named("DLQ")))
+			require.Equal(t, loses, dead > 0, "%d dead letters after %q", dead, failure)
+			require.EqualValues(t, 20-dead, handled.Load())
+		})
+	}
+}
 
 func TestCancelAsAttachedCreatesASubscription(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
