@@ -50,7 +50,7 @@ func startApp(t testing.TB, url string) *app {
 		<-a.peer.exited
 		w.Close()
 	}()
-	a.connect(t, url)
+	a.must(t, command{Op: "connect", URL: url, Timeout: ptr(startLimit.Milliseconds())}) // the JVM has yet to start
 	return a
 }
 

@@ -56,10 +56,14 @@ func TestQpidJMSOnTestBroker(t *testing.T) {
 	})
 
 	t.Run("faults", func(t *testing.T) {
-		a.connect(t, urls["amqpjmstest"]+"&jms.sendTimeout=2000")
 		for fault, want := range map[amqpjmstest.Fault]string{
 			amqpjmstest.Missing: "amqp:not-found", amqpjmstest.Refusing: "amqp:resource-limit-exceeded", amqpjmstest.Full: "Timed out waiting for credit",
 		} {
+			url := urls["amqpjmstest"]
+			if fault == amqpjmstest.Full {
+				url += "&jms.sendTimeout=200"
+			}
+			a.connect(t, url)
 			mend := b.Fail(amqpjms.Queue.Named("failing"), fault)
 			_, err := a.do(t, command{Op: "send", Destination: ptr(destination("queue", "failing"))})
 			require.ErrorContains(t, err, want)
@@ -196,9 +200,12 @@ func jmsPrograms() []jmsProgram {
 		first, second := r.subscribe("first", shared), r.subscribe("second", shared)
 		r.send(r.topic, "a", "b")
 		var got []string
-		for _, c := range []command{first, second} { // they take turns
-			c.Op = "receive"
-			got = append(got, r.must(c).Message.Body.String())
+		for turn, waiting := 0, patiently(r.t); len(got) < 2 && waiting.Err() == nil; turn++ { // the broker chooses who gets which
+			c := []command{first, second}[turn%2]
+			c.Op, c.Timeout = "receive", ptr(int64(100))
+			if m := r.must(c).Message; m != nil {
+				got = append(got, m.Body.String())
+			}
 		}
 		require.ElementsMatch(r.t, []string{`string "a"`, `string "b"`}, got)
 		r.expectNone(first)
