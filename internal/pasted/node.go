@@ -15,9 +15,18 @@ var (
 	color = regexp.MustCompile(`\x1b\[[\d;]*m`)
 	// rheaFrame matches the connection and direction, the size and the bytes of a frame.
 	rheaFrame = regexp.MustCompile(`rhea:raw\s+(\[.*\] (?:RECV|SENT)): (\d+) ?([[:xdigit:]]*)`)
-	// nodeBytes matches bytes in hex and their closing bracket, or a count, bytes in decimal and their bracket.
+	// nodeBytes matches bytes in hex and their closing bracket, or a count, bytes in decimal and their bracket,
+	// or the bytes in JSON whose keys are sorted.
 	nodeBytes = regexp.MustCompile(`(?:<Buffer\b|\[Uint8Contents\]: <)([^<>]*)(>?)|` +
-		`(?:(?:Buffer|Uint8Array|Int8Array)(?:\((\d+)\))?(?: \[Uint8Array\])? |Buffer['"],\s*['"]?data['"]?:\s*)\[([^\[\]]*)(\]?)`)
+		`(?:(?:Buffer|Uint8Array|Int8Array)(?:\((\d+)\))?(?: \[Uint8Array\])? |` + bufferType + `\s*,\s*` + dataKey + `)\[([^\[\]]*)(\]?)|` +
+		dataKey + `\[([^\[\]]*)(\])\s*,\s*` + keyQuote + `type` + keyQuote + `\s*:\s*` + keyQuote + bufferType)
+)
+
+// Parts of a Buffer's JSON, which may itself be in a string.
+const (
+	keyQuote   = `(?:\\?['"])?`
+	dataKey    = keyQuote + `data` + keyQuote + `\s*:\s*`
+	bufferType = `Buffer\\?['"]`
 )
 
 func isNode(lines []line) bool {
@@ -72,7 +81,7 @@ func readBuffers(lines []line) (pieces []Piece) {
 
 // decodeBuffer returns the bytes of a match of nodeBytes.
 func decodeBuffer(match []string) (b []byte, err error) {
-	inHex, count, inDecimal, closing := match[1], match[3], match[4], match[2]+match[5]
+	inHex, count, inDecimal, closing := match[1], match[3], match[4]+match[6], match[2]+match[5]+match[7]
 	switch items := inHex + inDecimal; {
 	case strings.Contains(items, "...") || strings.Contains(items, "\u2026"):
 		return nil, errors.New("incomplete, as Node.js has left out the last bytes: print Buffer.from(bytes).toString('hex')")

@@ -80,6 +80,10 @@ func TestMessages(t *testing.T) {
 		{"Uint8Array", "Uint8Array(4) [\n    0, 83,\n  119, 64\n]", "00537740"},
 		{"console.dir", "Buffer(4) [Uint8Array] [ \x1b[33m0\x1b[39m, 83, 119, 64 ]", "00537740"},
 		{"Buffer as JSON", `{"type":"Buffer","data":[0,83,119,64]}`, "00537740"},
+		{"sorted keys", `{"data":[0,83,119,64],"type":"Buffer"}`, "00537740"},
+		{"jq -S", "{\n  \"data\": [\n    0,\n    83,\n    119,\n    64\n  ],\n  \"type\": \"Buffer\"\n}", "00537740"},
+		{"spaces before colons", `{ "type" : "Buffer", "data" : [ 0, 83, 119, 64 ] }`, "00537740"},
+		{"JSON in a log", `{"msg":"got {\"data\":[0,83,119,64],\"type\":\"Buffer\"}"}`, "00537740"},
 		{"toJSON", "{\n  type: 'Buffer',\n  data: [ 0, 83, 119, 64 ]\n}", "00537740"},
 		{"text about a Buffer", `\x00Sw\xa1\x0b<Buffer 61>`, "005377a10b3c4275666665722036313e"},
 		{"rhea", rhea("RECV", otherLink), "00537741"},
@@ -120,16 +124,17 @@ func TestErrors(t *testing.T) {
 		traced + `]`:                         "omits the payload",
 		traced + `] "\x00SpE"...(truncated)`: "truncated",
 
-		"<Buffer 00 53 70 45 ... 12 more bytes>":                                   "Node.js has left out",
-		"<Buffer 00 53 70 45 \u2026 1 more byte>":                                  "Node.js has left out",
-		"<Buffer 00 53 70 45 ... >":                                                "Node.js has left out",
-		"Uint8Array(104) [ 0, 83, 112, 69, ... 100 more items ]":                   "Node.js has left out",
-		"Uint8Array(5) [ 0, 83, 112, 69 ]":                                         "got 4 of its 5 bytes",
-		"<Buffer 00 53 70 45":                                                      "no closing",
-		"<Buffer >":                                                                "empty input",
-		"rhea:raw [c] RECV: 20 00000014":                                           "got 4 of its 20 bytes",
+		"<Buffer 00 53 70 45 ... 12 more bytes>":                 "Node.js has left out",
+		"<Buffer 00 53 70 45 \u2026 1 more byte>":                "Node.js has left out",
+		"<Buffer 00 53 70 45 ... >":                              "Node.js has left out",
+		"Uint8Array(104) [ 0, 83, 112, 69, ... 100 more items ]": "Node.js has left out",
+		"Uint8Array(5) [ 0, 83, 112, 69 ]":                       "got 4 of its 5 bytes",
+		"<Buffer 00 53 70 45":                                    "no closing",
+		"<Buffer >":                                              "empty input",
+		"rhea:raw [c] RECV: 20 00000014":                         "got 4 of its 20 bytes",
+		rhea("RECV", heartbeat):                                  "no transfer",
+
 		"rhea:frames [c]:0 -> transfer#14 {} <Buffer 00 53 70 45 ... 1 more byte>": "Node.js has left out",
-		rhea("RECV", heartbeat):                                                    "no transfer",
 	} {
 		_, err := messages(in, "")
 		require.ErrorContains(t, err, want, in)
