@@ -6,8 +6,8 @@
 # race         runs the tests with the race detector
 # test-long    runs property tests at full size, builds for other platforms, and gives each fuzz
 #              target FUZZ inputs
-# simulate     runs the simulation of the Client with 20,000 seeds. SEEDS=500 runs fewer, SEED=1234 runs
-#              that one up to 20 times, and TRACE=1 prints every event
+# simulate     runs the simulation of the Client with 20,000 seeds. SEEDS=500 runs fewer, FIRST=20001 starts
+#              there, SEED=1234 runs that one up to 20 times, and TRACE=1 prints every event
 # staticcheck  runs staticcheck; .ci/staticcheck says which old lines are exempt
 # compatible   checks that programs written for a release still compile and behave the same, and
 #              that what they stored still loads
@@ -35,6 +35,7 @@ FUZZ   ?= 100000
 BENCH  ?= .
 COUNTS ?= 6
 SEEDS  ?= 20000
+FIRST  ?= 1
 
 # -race needs a supported platform, cgo and a C compiler.
 race = $(shell $(GO) list -race unsafe >/dev/null 2>&1 && set -- $$($(GO) env CC) && command -v "$$1" >/dev/null && echo -race)
@@ -73,7 +74,7 @@ race:
 # A seed does not schedule the goroutines, so one run of it may miss a fault.
 simulate:
 	$(GO) test -vet off -timeout 60m -run '^TestSimulation$$' ./internal/simulation $(if $(TRACE),-events) \
-		$(if $(SEED),-count 20 -failfast -first $(SEED) -seeds 1,-count 1 -seeds $(SEEDS))
+		$(if $(SEED),-count 20 -failfast -first $(SEED) -seeds 1,-count 1 -first $(FIRST) -seeds $(SEEDS))
 
 # go test fuzzes one target at a time. The list has the targets of a package, then its path.
 fuzz:

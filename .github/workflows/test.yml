@@ -25,6 +25,32 @@ jobs:
           go-version: stable
       - run: make test race compatible staticcheck
 
+  # The oldest Go that go.mod allows. The tools of compatible and staticcheck need a newer one.
+  oldest-go:
+    if: github.event_name != 'schedule'
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    env:
+      GOTOOLCHAIN: local
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - run: make vet unit
+
+  # Each run has its own range of seeds, above those that make simulate runs by default.
+  simulate:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 75
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+      - run: make simulate SEEDS=20000 FIRST=$((1000000 + GITHUB_RUN_NUMBER * 20000))
+
   # A user's build can pick a newer go-amqp than go.mod names.
   newer-go-amqp:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
