@@ -25,6 +25,7 @@ type Endpoint struct {
 	Alias       string // for the open frame, as a redirect suggests it
 	ClientID    string
 	IdleTimeout time.Duration // 0 if the URL has none, and negative for no limit
+	Mechanisms  []string      // the SASL mechanisms that may be used, or nil for any
 
 	user func() *url.Userinfo // a function, so that no printing can reach the password
 }
@@ -59,6 +60,9 @@ func (e Endpoint) URL() string {
 	if e.IdleTimeout != 0 {
 		query.Set(optionIdleTimeout, strconv.FormatInt(e.IdleTimeout.Milliseconds(), 10))
 	}
+	if e.Mechanisms != nil {
+		query.Set(OptionMechanisms, strings.Join(e.Mechanisms, ","))
+	}
 	return u.String() + "/" + path + "?" + query.Encode()
 }
 
@@ -66,6 +70,9 @@ func (e Endpoint) URL() string {
 func (e *Endpoint) Inherit(first Endpoint) {
 	if e.User() == nil && e.Secure == first.Secure {
 		e.user = first.user
+	}
+	if e.Mechanisms == nil { // or a backup would get in clear the password that the first URL protects
+		e.Mechanisms = first.Mechanisms
 	}
 	if e.VirtualHost == "" && e.HostName == "" {
 		e.VirtualHost, e.HostName = first.VirtualHost, first.HostName

@@ -21,7 +21,7 @@ func describe(all ...Endpoint) string {
 			line += " TLS"
 		}
 		password, _ := e.User().Password()
-		for _, f := range [][2]string{{"user", e.User().Username()}, {"password", password}, {"path", e.VirtualHost}, {"name", e.HostName}, {"id", e.ClientID}} {
+		for _, f := range [][2]string{{"user", e.User().Username()}, {"password", password}, {"path", e.VirtualHost}, {"name", e.HostName}, {"id", e.ClientID}, {"sasl", strings.Join(e.Mechanisms, "+")}} {
 			if f[1] != "" {
 				line += " " + f[0] + "=" + f[1]
 			}
@@ -53,6 +53,11 @@ func validURLs() map[string]string {
 		"failover:(amqp://a?amqp.vhost=v,amqp://b)?jms.clientID=c": "a:5672 name=v id=c | b:5672 id=c",
 		"failover:(amqp://a)?failover.nested.amqp.vhost=v":         "a:5672 name=v",
 		"failover:(amqp://a)?jms.username=u&jms.password=+%2B=)":   "a:5672 user=u password= +=)",
+
+		"amqp://h?amqp.saslMechanisms=":                 "h:5672",
+		"amqp://a?amqp.saslMechanisms=A-1,+B,amqp://b":  "a:5672 sasl=A-1+B | b:5672",
+		"failover:(amqp://a)?amqp.saslMechanisms=PLAIN": "a:5672 sasl=PLAIN",
+		"amqp://h/amqp%3A%2F%2Fb":                       "h:5672 path=amqp://b",
 
 		"amqp://a:5672/;amqp://b:5672/":           "a:5672 | b:5672",
 		"amqp://a/ amqp://b/\r\n\tAMQPS://c":      "a:5672 | b:5672 | c:5671 TLS",
@@ -111,6 +116,11 @@ func invalidURLs() map[string]string {
 		"'failover:(amqp://h)'":                            "without quotes",
 		"(amqp://a,amqp://b)":                              "failover:(URL,URL)",
 		"amqp://h?failover.randomize=":                     "remove it",
+
+		"amqp://a/amqp://b":                    "commas between",
+		"amqp://a/AMQPS://b:1":                 "commas between",
+		"amqp://amqp://b":                      "commas between",
+		"amqp://h?amqp.saslMechanisms=hunter2": "upper case",
 
 		"amqp://a/;tcp://b":                 "AMQP port",
 		"amqp://a/ & amqp://b":              "commas between",
@@ -243,4 +253,12 @@ func TestRedirect(t *testing.T) {
 			assert.Equal(t, want, describe(e))
 		}
 	}
+}
+
+func TestBackupInheritsMechanisms(t *testing.T) {
+	all, err := Parse("amqp://u:p@a?amqp.saslMechanisms=SCRAM-SHA-256,amqp://b,amqp://c?amqp.saslMechanisms=PLAIN")
+	require.NoError(t, err)
+	all[1].Inherit(all[0])
+	all[2].Inherit(all[0])
+	require.Equal(t, "b:5672 user=u password=p sasl=SCRAM-SHA-256 | c:5672 user=u password=p sasl=PLAIN", describe(all[1:]...))
 }

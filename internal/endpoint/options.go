@@ -18,6 +18,9 @@ const (
 	optionPassword    = "jms.password"
 	optionHostName    = "amqp.vhost"
 	optionIdleTimeout = "amqp.idleTimeout"
+
+	// OptionMechanisms limits the SASL mechanisms to those in a list.
+	OptionMechanisms = "amqp.saslMechanisms"
 )
 
 // fixedValue returns the value with which an option asks for what a Client does anyway, or "".
@@ -102,7 +105,7 @@ func (o options) read(before, query string) error {
 // add adds an option that must set something.
 func (o options) add(p option) error {
 	const remedy = "remove it, and see docs/from-jms.md for what replaces it"
-	settings := []string{optionClientID, optionUser, optionPassword, optionHostName, optionIdleTimeout}
+	settings := []string{optionClientID, optionUser, optionPassword, optionHostName, optionIdleTimeout, OptionMechanisms}
 	switch {
 	case !p.paired || !isOptionName(p.name):
 		return errors.New("has a malformed option: want NAME=VALUE, with the value percent-encoded")
@@ -135,6 +138,20 @@ func (o options) idleTimeout() (time.Duration, error) {
 	return time.Duration(ms) * time.Millisecond, nil
 }
 
+// mechanisms returns the value for [Endpoint.Mechanisms]. As in Qpid JMS, an empty list sets no limit.
+func (o options) mechanisms() (names []string, _ error) {
+	for name := range strings.SplitSeq(o[OptionMechanisms], ",") {
+		switch name = strings.TrimSpace(name); {
+		case name == "":
+		case len(name) > 20 || !consistsOf(name, letters[:26]+"0123456789-_"): // [rfc4422 3.1]
+			return nil, errors.New("option " + OptionMechanisms + ": want names in upper case with commas between them, such as SCRAM-SHA-256,PLAIN")
+		default:
+			names = append(names, name)
+		}
+	}
+	return names, nil
+}
+
 func (o options) set(name, value string) error {
 	if old, ok := o[name]; ok && old != value {
 		return fmt.Errorf("option %s contradicts another part of the URL", name)
@@ -146,6 +163,9 @@ func (o options) set(name, value string) error {
 // apply sets the options in e, together with the user before the host, which may be nil.
 func (o options) apply(e *Endpoint, u *url.Userinfo) (err error) {
 	if e.IdleTimeout, err = o.idleTimeout(); err != nil {
+		return err
+	}
+	if e.Mechanisms, err = o.mechanisms(); err != nil {
 		return err
 	}
 	if u != nil {

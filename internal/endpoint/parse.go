@@ -127,10 +127,10 @@ func endsWithWord(text string) bool {
 	return i > strings.LastIndex(text, "/") && strings.TrimRightFunc(text, isSeparator) == text
 }
 
-// holdsURL reports whether an AMQP URL follows other text in a path.
-func holdsURL(path string) bool {
-	path = strings.ToLower(path)
-	return max(strings.Index(path, "amqp://"), strings.Index(path, "amqps://"), strings.Index(path, "amqp+ssl://")) > 0
+// holdsURL reports whether the hosts and path of a URL contain another AMQP URL.
+func holdsURL(text string) bool {
+	text = strings.ToLower(text)
+	return strings.Contains(text, "amqp://") || strings.Contains(text, "amqps://") || strings.Contains(text, "amqp+ssl://")
 }
 
 // cutFailover takes failover:(LIST)?OPTIONS apart. Any other text is a list already.
@@ -183,11 +183,11 @@ func parseURL(text string, o options) ([]Endpoint, error) {
 	if e.VirtualHost, err = url.PathUnescape(path); err != nil || strings.ContainsAny(path, "=,") {
 		return nil, errSyntax
 	}
-	if holdsURL(path) {
+	hosts := strings.LastIndex(authority, "@") + 1
+	if holdsURL(authority[hosts:] + "/" + path) {
 		return nil, errJoined
 	}
 	var found []Endpoint
-	hosts := strings.LastIndex(authority, "@") + 1
 	for host := range strings.SplitSeq(authority[hosts:], ",") {
 		u, err := url.Parse("amqp://" + authority[:hosts] + strings.TrimSpace(host))
 		if err != nil {

@@ -17,10 +17,15 @@ const plain = "PLAIN"
 // ErrNoPassword reports that the Conn could have logged in, but the password is empty.
 var ErrNoPassword = errors.New("no password")
 
+// ErrNotAllowed reports that the broker offers none of the mechanisms that the Conn is limited to.
+var ErrNotAllowed = errors.New("no allowed mechanism")
+
 // A Conn stands between go-amqp and a broker. If the broker offers SCRAM-SHA-256 and not PLAIN, the Conn
 // shows go-amqp PLAIN as the last choice. If go-amqp takes that, the Conn keeps its answer from the
 // broker, and logs in with the user and password in it. That is the only way to those of an amqp.SASLType.
 // In every other case the broker gets exactly what go-amqp writes.
+//
+// A Conn that is limited to some mechanisms hides the others from go-amqp, and prefers SCRAM-SHA-256 to PLAIN.
 //
 // The exchange runs inside go-amqp's Read, so its deadline and its Close apply. go-amqp reads and writes
 // in turn during its handshake. After that no field changes, so a Conn needs no lock.
@@ -31,13 +36,14 @@ type Conn struct {
 	unread  []byte                 // of the last step
 	holding bool                   // go-amqp's choice of a mechanism must not leave yet
 	held    []byte
+	allowed []string // empty for any
 	offered []string
 	failed  bool
 }
 
-// Wrap returns a connection for amqp.NewConn.
-func Wrap(conn net.Conn) *Conn {
-	c := &Conn{Conn: conn}
+// Wrap returns a connection for amqp.NewConn. If any mechanisms are given, it uses only those.
+func Wrap(conn net.Conn, allowed ...string) *Conn {
+	c := &Conn{Conn: conn, allowed: allowed}
 	c.step = c.readHeader
 	return c
 }
@@ -92,11 +98,22 @@ func (c *Conn) readOffer() ([]byte, error) {
 	}
 	offer, _ := parseFrame(b) // go-amqp judges a frame that is not understood here
 	c.offered = offer.mechanisms
-	if slices.Contains(c.offered, plain) || !slices.Contains(c.offered, Mechanism) {
+	usable := slices.Clone(c.offered)
+	if len(c.allowed) > 0 {
+		usable = slices.DeleteFunc(usable, func(m string) bool { return !slices.Contains(c.allowed, m) })
+		if len(usable) == 0 {
+			return nil, ErrNotAllowed
+		}
+		if slices.Contains(usable, Mechanism) {
+			usable = slices.DeleteFunc(usable, func(m string) bool { return m == plain })
+		}
+		b = encodeOffer(usable)
+	}
+	if slices.Contains(usable, plain) || !slices.Contains(usable, Mechanism) {
 		return b, nil
 	}
 	c.holding, c.step = true, c.readOutcome
-	return encodeOffer(append(slices.Clone(c.offered), plain)), nil
+	return encodeOffer(append(usable, plain)), nil
 }
 
 // readOutcome acts on go-amqp's choice of a mechanism.
