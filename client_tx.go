@@ -165,11 +165,11 @@ func (tx *Tx) Reply(request View, m *Message) error {
 
 // Forward adds a received message as [Client.Forward] sends it.
 func (tx *Tx) Forward(to Destination, v View) error {
-	return tx.add(output{to: to}, func(ctx context.Context) encoder { return forwardEncoder(ctx, to, v) })
+	return tx.add(output{to: to}, v.leastSize(), func(ctx context.Context) encoder { return forwardEncoder(ctx, to, v) })
 }
 
 func (tx *Tx) send(p Producer, m *Message, reply bool) (s Stamp, err error) {
-	err = tx.add(output{to: p.Destination, reply: reply}, func(ctx context.Context) encoder {
+	err = tx.add(output{to: p.Destination, reply: reply}, m.leastSize(), func(ctx context.Context) encoder {
 		return messageEncoder(ctx, p, m, time.Now(), &s)
 	})
 	if err != nil {
@@ -182,7 +182,12 @@ func errTxClosed() error {
 	return ErrNotSent.because("amqpjms: a Tx can be used only until the function that got it from Transact or ConsumeTx has returned")
 }
 
-func (tx *Tx) add(o output, encoderFor func(context.Context) encoder) (err error) {
+func errTxTooLarge(bytes int64) error {
+	return invalid("transaction of", fmt.Sprintf("%d bytes", bytes), "want at most 64 MiB")
+}
+
+// add encodes a message of at least leastSize bytes, and adds it.
+func (tx *Tx) add(o output, leastSize int, encoderFor func(context.Context) encoder) (err error) {
 	if tx == nil {
 		return errTxClosed()
 	}
@@ -194,13 +199,16 @@ func (tx *Tx) add(o output, encoderFor func(context.Context) encoder) (err error
 	if err := checkTarget(o.to); err != nil {
 		return err
 	}
+	if leastSize > maxTxBytes { // too large to copy just for its exact size
+		return notSent(o.to, errTxTooLarge(int64(tx.bytes)+int64(leastSize)))
+	}
 	o.encoded, err = encoderFor(tx.ctx)(tx.conn, nil)
 	o.failsLate = err == nil && tx.conn.mayFailAfterCommit(o.encoded)
 	destinations := withDestination(tx.destinations, o.to)
 	switch {
 	case err != nil:
 	case len(o.encoded) > maxTxBytes-tx.bytes:
-		err = invalid("transaction of", fmt.Sprintf("%d bytes", tx.bytes+len(o.encoded)), "want at most 64 MiB")
+		err = errTxTooLarge(int64(tx.bytes) + int64(len(o.encoded)))
 	case len(destinations) > maxTxDestinations:
 		err = invalid("transaction with", fmt.Sprintf("%d destinations", len(destinations)), "want at most 64")
 	default:

@@ -226,6 +226,9 @@ func (m *Message) check(s *Stamp) (err error) {
 	if err == nil && m.ReplyToGroupID.ok {
 		err = checkString("reply-to group id", m.ReplyToGroupID.v)
 	}
+	if err == nil {
+		err = m.checkSizes()
+	}
 	return err
 }
 
