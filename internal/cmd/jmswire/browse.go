@@ -41,6 +41,9 @@ func browse(s streams, args []string) int {
 	defer stop(nil)
 	b.stop, b.consumer.Destination, from.options.Logger = stop, from.destination, slog.New(browserLog{b})
 	if err := from.use(func(c *amqpjms.Client) error { return b.run(ctx, c, from.timeout) }); err != nil {
+		if inSettings.pattern.MatchString(b.consumer.Selector) {
+			s = s.aboutSelector(b.consumer.Selector)
+		}
 		return s.fail(exitInput, err)
 	}
 	noun := "messages"

@@ -93,7 +93,7 @@ func (s streams) read(files []string, code *int) iter.Seq2[string, []byte] {
 		if len(files) == 0 {
 			files = []string{"-"}
 		}
-		for _, name := range files {
+		for i, name := range files {
 			var data []byte
 			var err error
 			if name == "-" {
@@ -101,6 +101,9 @@ func (s streams) read(files []string, code *int) iter.Seq2[string, []byte] {
 				data, err = io.ReadAll(s.stdin)
 			} else {
 				data, err = os.ReadFile(name)
+			}
+			if failed := new(os.PathError); errors.As(err, &failed) && i > 0 && secretFlag.MatchString(files[i-1]) {
+				failed.Path = "xxxxx"
 			}
 			if err != nil {
 				s.errorf("%v", err)

@@ -92,7 +92,7 @@ func parseDestination(s string) (amqpjms.Destination, error) {
 	if d.Set(s) == nil && !d.IsZero() {
 		return d, nil
 	}
-	word, name, _ := strings.Cut(s, ":")
+	word, name, _ := strings.Cut(strings.TrimRight(s, "\r\n"), ":")
 	if d.Kind.Set(word) == nil && d.Kind != amqpjms.UnknownKind {
 		return d.Kind.Named(name), nil
 	}

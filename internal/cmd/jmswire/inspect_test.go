@@ -752,3 +752,22 @@ func TestPropertiesThatAreFields(t *testing.T) {
 	})
 	require.NotContains(t, got, "JMSXGroupSeq int 0")
 }
+
+// The time for each property must not grow with their number.
+func BenchmarkInspectManyProperties(b *testing.B) {
+	for _, n := range []int{1000, 100_000} {
+		m := &amqpjms.Message{}
+		for i := range n {
+			m.Properties = append(m.Properties, amqpjms.Entry{Name: fmt.Sprint("p", i), Value: "v"})
+			m.Annotations = append(m.Annotations, amqpjms.Entry{Name: fmt.Sprint("x-opt-", i), Value: "v"})
+		}
+		encoded, err := amqpjms.Editor{}.Append(nil, amqpjms.Stamp{}, m)
+		require.NoError(b, err)
+		b.Run(fmt.Sprint(n), func(b *testing.B) {
+			for b.Loop() {
+				code, _, errs := jmswire(string(encoded), "inspect")
+				require.Zero(b, code, errs)
+			}
+		})
+	}
+}

@@ -3,12 +3,15 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/golden"
+	"github.com/amqpjms/amqpjms/internal/selector"
+	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
 // A receiver has what only the receiver of a message knows.
@@ -54,10 +57,20 @@ func jmsOf(m *amqpjms.RawMessage, sections []section, to receiver) jmsMessage {
 		j.special = append(j.special, special(view, name))
 	}
 	j.special = append(j.special, typedEncoding(view, kind, err))
-	j.names, j.namesErr = names(view)
+	bare := *m
+	bare.ApplicationProperties = nil
+	onlyFields := to.ViewRaw(&bare, to.received)
+	var all map[string]amqpjms.Value
+	all, j.namesErr = propertiesOf(view, onlyFields)
+	j.names = slices.AppendSeq([]string{}, maps.Keys(all))
+	slices.Sort(j.names)
+	encoded := encodedProperties(sections)
 	for _, name := range j.names {
+		if onlyFields.Property(name).Exists() {
+			delete(encoded, name)
+		}
 		if !slices.ContainsFunc(j.special, func(f jmsField) bool { return f.name == name }) {
-			j.properties = append(j.properties, propertyOf(view, m, to, name))
+			j.properties = append(j.properties, propertyOf(name, all[name], encoded[name]))
 		}
 	}
 	j.body = errorOr(err, func() value { return body(view, kind, sections) })
@@ -181,41 +194,60 @@ func typedEncoding(view amqpjms.View, kind amqpjms.MessageKind, err error) jmsFi
 	return f
 }
 
-// names returns the names of the message's properties, including malformed ones. On error there
-// may be more.
-func names(view amqpjms.View) (names []string, err error) {
-	names = []string{}
-	for _, name := range append(specials(), "JMS_AMQP_TYPED_ENCODING", "JMS_AMQP_CONTENT_TYPE", "JMS_AMQP_CONTENT_ENCODING") {
-		if view.Property(name).Exists() {
-			names = append(names, name)
-		}
-	}
+// propertiesOf returns the message's properties, including malformed ones. On error there may be more.
+// View.Property searches the message, so it is called only for the few names with a special meaning.
+func propertiesOf(view, onlyFields amqpjms.View) (all map[string]amqpjms.Value, err error) {
+	all = map[string]amqpjms.Value{}
 	for name, p := range view.ApplicationProperties() {
-		if _, err := p.Raw(); name == "" && err != nil {
-			return names, err
+		if _, malformed := p.Raw(); name == "" && malformed != nil {
+			err = malformed
+			break
 		}
-		if view.Property(name).Exists() {
-			names = append(names, name)
+		if _, seen := all[name]; !seen {
+			all[name] = p
 		}
 	}
-	slices.Sort(names)
-	return slices.Compact(names), nil
+	for name := range all {
+		if selector.FieldOf(name) != selector.Property || name == amqpjms.DelayProperty.String() {
+			if all[name] = view.Property(name); !all[name].Exists() {
+				delete(all, name)
+			}
+		}
+	}
+	for _, name := range append(specials(), "JMS_AMQP_TYPED_ENCODING", "JMS_AMQP_CONTENT_TYPE", "JMS_AMQP_CONTENT_ENCODING") {
+		if onlyFields.Property(name).Exists() {
+			all[name] = view.Property(name)
+		}
+	}
+	return all, err
 }
 
-// propertyOf reads an existing property.
-func propertyOf(view amqpjms.View, m *amqpjms.RawMessage, to receiver, name string) property {
-	p := view.Property(name)
+// encodedProperties returns the encoded value of each application property, up to an error.
+func encodedProperties(sections []section) map[string][]byte {
+	encoded := map[string][]byte{}
+	for _, s := range sections {
+		if s.Kind != amqpjms.SectionApplicationProperties {
+			continue
+		}
+		r := wire.NewReader(s.Value)
+		for _, n := r.Map(); n > 0 && r.Err() == nil; n-- {
+			if name, v := string(r.Text()), r.Value(); encoded[name] == nil {
+				encoded[name] = v
+			}
+		}
+	}
+	return encoded
+}
+
+// propertyOf describes an existing property. encoded is nil for a field.
+func propertyOf(name string, p amqpjms.Value, encoded []byte) property {
 	raw, err := p.Raw()
 	if err != nil {
 		return property{name, errorValue(err), errorValue(err), errorValue(err)}
 	}
 	v := valueOf(raw)
-	bare := *m
-	bare.ApplicationProperties = nil
-	if !to.ViewRaw(&bare, to.received).Property(name).Exists() { // not a field
-		if encoded, _ := m.ApplicationProperty(name); encoded != nil {
-			v = decode(encoded, 0)
-		}
+	if encoded != nil {
+		v = decode(encoded, 0)
 	}
 	return property{name, v, optional(p.Text()), long(p.Long())}
 }

@@ -58,7 +58,7 @@ func main() { os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }
 
 // run runs jmswire and returns the exit code.
 func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	s := streams{stdin, terminal{stdout}, redactor{terminal{stderr}}}
+	s := streams{stdin, terminal{stdout}, newRedactor(terminal{stderr}, args)}
 	if len(args) == 0 {
 		usage(stderr)
 		return exitUsage

@@ -34,7 +34,7 @@ func selects(s streams, args []string) int {
 	}
 	parsed, err := amqpjms.ParseSelector(flags.Arg(0))
 	if err != nil {
-		s.errorf("%s", reason(err))
+		s.aboutSelector(flags.Arg(0)).errorf("%s", reason(err))
 		return exitUsage
 	}
 	conditions, err := conditionsOf(flags.Arg(0))

@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
@@ -49,30 +48,4 @@ func quoteIfControl(text string) string {
 		return strconv.Quote(text)
 	}
 	return text
-}
-
-// A redactor hides the passwords of URLs, as errors repeat an argument that is in the wrong place.
-type redactor struct{ io.Writer }
-
-// An option has no certain end, so it hides the rest of its line, and any password before a host too.
-var (
-	optionPassword = regexp.MustCompile(`(?i)` + urlUser + `.*` + secretName + `.*|(` + secretOption + `).*`)
-	urlPassword    = regexp.MustCompile(urlUser + `.*@`)
-	cutPassword    = regexp.MustCompile(urlUser + `.*"…`) // errors cut a long argument, perhaps before its @
-)
-
-const (
-	urlUser    = `(//[^\s:/\[]*:)`
-	secretName = `(?:password|SharedAccessKey|SharedAccessSignature)\s*=`
-	// secretOption matches such a name in a URL or connection string, but not in a selector.
-	secretOption = `(?:[?&;]\s*[\w.]*|//\S*?|jms\.)` + secretName + `|SharedAccess(?:Key|Signature)=`
-)
-
-func (r redactor) Write(b []byte) (int, error) {
-	hidden := urlPassword.ReplaceAll(optionPassword.ReplaceAll(b, []byte("${1}${2}xxxxx")), []byte("${1}xxxxx@"))
-	hidden = cutPassword.ReplaceAll(hidden, []byte(`${1}xxxxx"…`))
-	if _, err := r.Writer.Write(hidden); err != nil {
-		return 0, err
-	}
-	return len(b), nil
 }

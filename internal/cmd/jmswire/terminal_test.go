@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -41,4 +42,23 @@ func TestPasswordIsNotPrinted(t *testing.T) {
 			require.NotContains(t, out+errs, "secret", args)
 		}
 	}
+}
+
+func TestMisplacedSettingIsNotPrinted(t *testing.T) {
+	for _, args := range []string{"%", "inspect %", "inspect - %", "link - %", "groups - %", "browse q %", "browse -idle % q", "send -mode % q", "select a=1 %", "select %"} {
+		for _, setting := range []string{
+			"--password=hunter2", "-password=my hunter2", "JMSWIRE_PASSWORD=hunter2+", "JMSWIRE_PASSWORD='my hunter2", "export DB_PASSWORD=hunter2",
+			"spring.activemq.password=hunter2", "spring.activemq.password = hunter2", "pwd=hunter2+", "--token=hunter2",
+			"u:hunter2@host", ":hunter2@host:5672", "me@corp:my hunter2@host", "u:/a@hunter2@host", "u:hunter2&password=a@host",
+			"u:" + strings.Repeat("hunter2", 30) + "@host",
+		} {
+			words := strings.Fields(args)
+			words[slices.Index(words, "%")] = setting
+			code, out, errs := jmswire("", words...)
+			require.NotZero(t, code, words)
+			require.NotContains(t, out+errs, "hunter2", words)
+		}
+	}
+	_, _, errs := jmswire("", "inspect", "-", "--password", "hunter2")
+	require.NotContains(t, errs, "hunter2")
 }

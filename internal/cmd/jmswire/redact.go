@@ -1,0 +1,76 @@
+package main
+
+import (
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// A redactor hides passwords, as errors repeat an argument that is in the wrong place.
+type redactor struct {
+	io.Writer
+	rules []redaction
+}
+
+// A redaction replaces what a pattern matches.
+type redaction struct {
+	pattern *regexp.Regexp
+	with    string
+}
+
+const (
+	urlUser    = `(//[^\s:/\[]*:)`
+	secretName = `(?:password|SharedAccessKey|SharedAccessSignature)\s*=`
+	// secretOption matches such a name in a URL or connection string, but not in a selector.
+	secretOption = `(?:[?&;]\s*[\w.]*|//\S*?|jms\.)` + secretName + `|SharedAccess(?:Key|Signature)=`
+	// secretWord ends the name of a flag, a variable or a property that holds a secret.
+	secretWord = `(?:pass(?:word|wd|phrase)?|pwd|secret|token|SharedAccess(?:Key|Signature))`
+)
+
+var (
+	// An option has no certain end, so it hides the rest of its line, and any password before a host too.
+	inURLs = []redaction{
+		{regexp.MustCompile(`(?i)` + urlUser + `.*` + secretName + `.*|(` + secretOption + `).*`), "${1}${2}xxxxx"},
+		{regexp.MustCompile(urlUser + `.*@`), "${1}xxxxx@"},
+		{regexp.MustCompile(urlUser + `.*"…`), `${1}xxxxx"…`}, // errors cut a long argument, perhaps before its @
+	}
+	inSettings = redaction{regexp.MustCompile(`(?i)(` + secretWord + `\s*=).*`), "${1}xxxxx"}
+
+	secretFlag = regexp.MustCompile(`(?i)^-[\w.-]*` + secretWord + `$`)
+	bareLogin  = regexp.MustCompile(`(?s)^[^:]*?(\w*:).*@`) // USER:PASSWORD@HOST without a scheme
+
+	// notSelector matches one word, a login, and a setting whose name is that of a flag, a property or a variable.
+	notSelector = regexp.MustCompile(`^\S*$|^\s*(?:export\s|\w*[.-][\w.-]*\s*=|[A-Z\d]+_[A-Z\d_]+=|[\w.@-]*:)`)
+)
+
+// newRedactor returns a redactor for the errors of a command line. It looks for USER:PASSWORD@ only with a
+// user from there, as brokers' errors have colons and @ too.
+func newRedactor(w io.Writer, args []string) redactor {
+	var logins []redaction
+	for _, arg := range args {
+		if m := bareLogin.FindStringSubmatch(arg); m != nil && !strings.Contains(arg, "://") {
+			logins = append(logins, redaction{regexp.MustCompile(`(` + m[1] + `)[^ \n].*`), "${1}xxxxx"})
+		}
+	}
+	return redactor{w, slices.Concat(logins, inURLs, []redaction{inSettings})}
+}
+
+func (r redactor) Write(b []byte) (int, error) {
+	hidden := b
+	for _, rule := range r.rules {
+		hidden = rule.pattern.ReplaceAll(hidden, []byte(rule.with))
+	}
+	if _, err := r.Writer.Write(hidden); err != nil {
+		return 0, err
+	}
+	return len(b), nil
+}
+
+// aboutSelector returns streams for an error that repeats a selector, in which "resetPassword = TRUE" is no secret.
+func (s streams) aboutSelector(text string) streams {
+	if r, ok := s.stderr.(redactor); ok && !notSelector.MatchString(text) {
+		s.stderr = redactor{r.Writer, inURLs}
+	}
+	return s
+}
