@@ -16,6 +16,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/amqpjms/amqpjms/internal/charset"
 	"github.com/amqpjms/amqpjms/internal/goamqp"
+	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
 // A MessageKind is one of JMS's six kinds of message. Its value is that of x-opt-jms-msg-type
@@ -453,7 +454,7 @@ func (b Body) Typed() bool {
 // Payload returns the bytes of a message: text as UTF-8, nil for a null text, the bytes of a
 // BytesMessage, a serialized Java object, and any other data unchanged, such as undecodable text.
 // They can be shared with the body. The error, a *[ValueError], is for a body without data, text or
-// bytes.
+// bytes, such as that of Java's createMessage().
 func (b Body) Payload() ([]byte, error) {
 	kind := b.Kind()
 	switch {
@@ -552,7 +553,13 @@ func JavaObjectBody(object JavaObject) Body {
 // int8, int16, int32, int64, float32, float64, string or []byte. An int becomes an int64, and a named
 // type such as "type Region string" its underlying type. Other types, time.Duration among them, an empty
 // key and invalid UTF-8 are errors, of type *[ValueError].
-func MapBody(m map[string]any) (Body, error) {
+//
+// A Java char is the [RawValue] that [View.Map] returns for it. [Editor.Append] and the Client write it,
+// but go-amqp cannot.
+func MapBody(m map[string]any) (Body, error) { return mapBody(m, checkBodyValueOrChar) }
+
+// mapBody is MapBody for the values that check accepts.
+func mapBody(m map[string]any, check func(what string, v any) error) (Body, error) {
 	own := make(map[string]any, len(m))
 	for _, name := range slices.Sorted(maps.Keys(m)) {
 		if name == "" {
@@ -562,9 +569,9 @@ func MapBody(m map[string]any) (Body, error) {
 			return Body{}, err
 		}
 		v := asBodyValue(m[name])
-		if err := checkBodyValue("value of a map", v); errors.Is(err, errBodyType) {
+		if err := check("value of a map", v); errors.Is(err, errBodyType) {
 			// A wrong type is a mistake in the program. Errors that data can cause show no key.
-			return Body{}, checkBodyValue("map entry "+quote(name), v)
+			return Body{}, check("map entry "+quote(name), v)
 		} else if err != nil {
 			return Body{}, err
 		}
@@ -575,11 +582,14 @@ func MapBody(m map[string]any) (Body, error) {
 
 // StreamBody returns the body of a StreamMessage with a copy of values, which have the types of
 // [MapBody].
-func StreamBody(values []any) (Body, error) {
+func StreamBody(values []any) (Body, error) { return streamBody(values, checkBodyValueOrChar) }
+
+// streamBody is StreamBody for the values that check accepts.
+func streamBody(values []any, check func(what string, v any) error) (Body, error) {
 	own := make([]any, len(values))
 	for i, v := range values {
 		own[i] = asBodyValue(v)
-		if err := checkBodyValue("stream value "+strconv.Itoa(i), own[i]); err != nil {
+		if err := check("stream value "+strconv.Itoa(i), own[i]); err != nil {
 			return Body{}, err
 		}
 	}
@@ -684,6 +694,16 @@ func checkBodyValue(what string, v any) error {
 		return nil
 	}
 	return concealed(checkJMS(what, v, errBodyType))
+}
+
+// checkBodyValueOrChar is checkBodyValue, but also accepts an encoded char.
+func checkBodyValueOrChar(what string, v any) error {
+	if raw, ok := v.(RawValue); ok {
+		if s, _ := raw.scalar(); s.typ == wire.Char {
+			return nil
+		}
+	}
+	return checkBodyValue(what, v)
 }
 
 // asJMS converts an int to an int64, and a value of a named type to the JMS type that underlies it. It

@@ -990,3 +990,21 @@ func TestMapAndStreamTakeNamedBytes(t *testing.T) {
 		require.Error(t, err, "%T", encoded)
 	}
 }
+
+func TestCharIsWrittenAsReceived(t *testing.T) {
+	const inMap, inStream = `0053 77 c1 09 02 a101"c" 73 000000e9`, `0053 76 c0 06 01 73 0001f600`
+	view := func(kind, body string) View {
+		return Consumer{}.ViewRaw(parseRaw(t, encoded(t, `0053 72 c1 17 02 a312"x-opt-jms-msg-type" 51`+kind+body)), sentAt())
+	}
+	values, list := must(view("02", inMap).Map()), must(view("04", inStream).Stream())
+	for want, body := range map[string]Body{inMap: must(MapBody(values)), inStream: must(StreamBody(list))} {
+		require.Equal(t, encoded(t, want), parseRaw(t, must(Editor{}.Append(nil, Stamp{}, &Message{Body: body}))).Body)
+	}
+
+	require.ErrorIs(t, Editor{}.SetMap(&amqp.Message{}, values), errBodyType, "go-amqp cannot write a char")
+	require.ErrorIs(t, Editor{}.SetStream(&amqp.Message{}, list), errBodyType)
+	for _, other := range []string{"74 00000000", "73 0000", "73 00000041 40", ""} {
+		_, err := StreamBody([]any{RawValue(unhexed(t, other))})
+		require.ErrorIs(t, err, errBodyType, other)
+	}
+}

@@ -31,9 +31,10 @@ func (k *DestinationKind) Set(text string) error {
 // Product, like [DeliveryMode.Set] but for flag.Func.
 func (p *Peer) Set(text string) error { return peerWords().set(p, "peer", text) }
 
-// Set reads a kind, "://" and a name, such as "topic://news", like [DeliveryMode.Set].
+// Set reads a kind, "://" and a name, such as "topic://news", like [DeliveryMode.Set]. It drops a line end
+// after the name, which a value from a file often has.
 func (d *Destination) Set(text string) error {
-	scheme, name, _ := strings.Cut(text, "://")
+	scheme, name, _ := strings.Cut(strings.TrimRight(text, "\r\n"), "://")
 	var kind DestinationKind
 	if text != "" && (kind.Set(scheme) != nil || !kind.valid() || name == "") {
 		return invalid("destination", quote(text), "want queue://NAME or topic://NAME")

@@ -352,3 +352,15 @@ func TestErrorsCutLongText(t *testing.T) {
 		}
 	}
 }
+
+func TestDestinationDropsLineEnd(t *testing.T) {
+	for text, want := range map[string]string{"queue://a\r": "a", "queue://a\n": "a", "queue://a\r\n": "a", "queue://a\rb ": "a\rb "} {
+		var d Destination
+		require.NoError(t, d.UnmarshalText([]byte(text)))
+		require.Equal(t, Queue.Named(want), d)
+	}
+	var d Destination
+	require.Error(t, d.Set("queue://\r"))
+	require.NoError(t, json.Unmarshal([]byte(`{"Kind":1,"Name":"a\r"}`), &d))
+	require.Equal(t, Queue.Named("a\r"), d)
+}

@@ -49,15 +49,16 @@ func (e Editor) SetNullText(m *amqp.Message) { _ = e.setBody(m, NullTextBody(), 
 // except the content-type of a Java object.
 func (e Editor) SetBytes(m *amqp.Message, b []byte) { _ = e.setBody(m, BytesBody(b), nil) }
 
-// SetMap makes m a MapMessage with a copy of values; see [MapBody].
+// SetMap makes m a MapMessage with a copy of values; see [MapBody]. A char is an error, as go-amqp
+// cannot write it.
 func (e Editor) SetMap(m *amqp.Message, values map[string]any) error {
-	b, err := MapBody(values)
+	b, err := mapBody(values, checkBodyValue)
 	return e.setBody(m, b, err)
 }
 
-// SetStream makes m a StreamMessage with a copy of values; see [StreamBody].
+// SetStream makes m a StreamMessage with a copy of values, which have the types of [Editor.SetMap].
 func (e Editor) SetStream(m *amqp.Message, values []any) error {
-	b, err := StreamBody(values)
+	b, err := streamBody(values, checkBodyValue)
 	return e.setBody(m, b, err)
 }
 

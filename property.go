@@ -107,8 +107,16 @@ func (f *jmsField) read(v View) (p Value) {
 	} else if p.s.data != nil { // the Value outlives the message's bytes
 		p.s.text, p.s.data = string(p.s.data), nil
 	}
-	p.exists = p.err != nil || p.s.typ != wire.None
+	if p.exists = p.err != nil || p.s.typ != wire.None; !p.exists && mayBeProperty(f.id) {
+		return v.ApplicationProperty(f.name)
+	}
 	return p
+}
+
+// mayBeProperty reports whether an application property of its name stands for a field that is absent. Qpid JMS
+// sends these two as properties. No other may, or a sender could pass for another user or group.
+func mayBeProperty(f selector.Field) bool {
+	return f == selector.ContentType || f == selector.ContentEncoding
 }
 
 // readField reads a field into s, for properties and selectors alike [jms 3.8.1.1]. If the field is
@@ -247,7 +255,8 @@ func (f *jmsField) set(to *fieldSettings, value any) error {
 // JMSXGroupSeq, JMSXDeliveryCount, JMSXUserID, JMS_AMQP_REPLY_TO_GROUP_ID, JMS_AMQP_CONTENT_TYPE,
 // JMS_AMQP_CONTENT_ENCODING, JMS_AMQP_TYPED_ENCODING and JMS's header fields, such as JMSPriority,
 // read the message's fields; for application properties with these names use
-// [View.ApplicationProperty]. JMS_AMQP_TTL is always absent.
+// [View.ApplicationProperty]. JMS_AMQP_TTL is always absent. If the message has no content-type or
+// content-encoding, those two names read the application property, which is how Qpid JMS sends them.
 //
 // Each call searches an encoded message from its first property. To read many in linear time, use
 // [View.ApplicationProperties] or [View.Parts].
@@ -360,7 +369,8 @@ const (
 
 // EscapePropertyName replaces "-" by _HYPHEN_ and "." by _DOT_, because Qpid JMS hides names that
 // are not Java identifiers. A name that contains these words is an error, a *[ValueError], as
-// [UnescapePropertyName] could not restore it.
+// [UnescapePropertyName] could not restore it. Other characters stay, so check the result with
+// [CheckPropertyName] if a name can have them.
 func EscapePropertyName(name string) (string, error) {
 	escaped := strings.ReplaceAll(strings.ReplaceAll(name, "-", escapedHyphen), ".", escapedDot)
 	if UnescapePropertyName(escaped) != name {

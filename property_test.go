@@ -3,6 +3,7 @@ package amqpjms
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -198,4 +199,29 @@ func TestPropertyNamesReadAFieldOnce(t *testing.T) {
 	msg := wire.AppendMap(wire.AppendDescriptor(nil, uint64(SectionApplicationProperties)), n, bytes.Repeat(pair, n))
 	v := Consumer{}.ViewRaw(parseRaw(t, append(msg, strings.Repeat("\x00\x53\x75\xa0\x00", n)...)), sentAt())
 	require.Less(t, testing.AllocsPerRun(1, func() { must(v.PropertyNames()) }), 2.0*n, "each reading of the body allocates")
+}
+
+// Qpid JMS sends setStringProperty("JMS_AMQP_CONTENT_TYPE", ...) as an application property.
+func TestPropertyStandsOnlyForAbsentContentFields(t *testing.T) {
+	field := "field"
+	for name, read := range map[string]bool{
+		"JMS_AMQP_CONTENT_TYPE": true, "JMS_AMQP_CONTENT_ENCODING": true,
+		"JMSXUserID": false, "JMSXGroupID": false, "JMS_AMQP_REPLY_TO_GROUP_ID": false, "JMSType": false,
+	} {
+		for _, fields := range []*amqp.MessageProperties{nil, {ContentType: &field, ContentEncoding: &field}} {
+			m := &amqp.Message{Properties: fields, ApplicationProperties: map[string]any{name: "property"}, Value: "text"}
+			var want Opt[string]
+			if read && fields != nil {
+				want = Some(field)
+			} else if read {
+				want = Some("property")
+			}
+			for _, v := range []View{{Message: m}, Consumer{}.ViewRaw(parseRaw(t, must(m.MarshalBinary())), sentAt())} {
+				require.Equal(t, want, must(v.Property(name).Text()), name)
+				require.Equal(t, read, slices.Contains(must(v.PropertyNames()), name), name)
+				require.Equal(t, want == Some("property"), parseSelector(t, name+" = 'property'").Matches(v), name)
+				require.Equal(t, fields != nil, must(v.ContentType()).ok, name)
+			}
+		}
+	}
 }

@@ -234,6 +234,9 @@ func (v View) selectorField(name *selector.Name) selector.Value {
 		return selector.OfText(s.data)
 	case s.typ == wire.String:
 		return selector.OfString(s.text)
+	case s.typ == wire.None && mayBeProperty(name.Field):
+		x, _ := selectorValue(v.ApplicationProperty(name.Text))
+		return x
 	case s.typ == wire.None:
 		return selector.OfNull()
 	}

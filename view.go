@@ -306,8 +306,8 @@ func (v View) Timestamp() (int64, error) {
 // creation-time. If that has an invalid type or value, the error is a *[ValueError] or
 // *[WireError].
 //
-// A message to a topic goes to the subscriptions that exist at its [View.Timestamp], not to those
-// created before the delivery time [jms 7.9].
+// In JMS, a message to a topic goes to the subscriptions that exist at its [View.Timestamp], not to those
+// created before the delivery time [jms 7.9]. ActiveMQ Classic gives it to those too.
 func (v View) DeliveryTime() (int64, error) {
 	byProperty := v.from().peer.Delay == DelayProperty
 	if v.raw == nil {
