@@ -154,7 +154,7 @@ func parseNumbers(numbers []line, base int) (b []byte, _ error) {
 			return b, number.errorf(uncountedRepeat)
 		case strings.ContainsAny(word, "xX"):
 			base = 0
-		case base == 10 && len(word) > 2 && word[0] == '0' && numbers[0].text != "000":
+		case base == 10 && len(word) > 2 && word[0] == '0' && word[1] != '.' && numbers[0].text != "000":
 			return b, number.errorf("%.20q can be octal or decimal: write it without the leading 0", word)
 		case base == 16 && len(word) != 2 && numbers[0].text == "00":
 			return b, number.errorf("got %.20q, want two hex digits", word)

@@ -6,6 +6,8 @@
 package pasted
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
 	"strings"
 )
@@ -58,12 +60,24 @@ func Read(data []byte, form Form) (whole, lines []Piece) {
 		return readDumps(all), nil
 	case form == Node || undecided && isNode(all):
 		return readNode(all)
+	case undecided && err != nil && isJSONObject(all):
+		return []Piece{{Err: errors.New(`got JSON without a Buffer: want {"type":"Buffer","data":[...]}, or take the bytes out with jq -r`)}}, nil
 	}
 	for _, l := range all {
 		b, err := decode([]line{{text: l.text}}, form)
 		lines = append(lines, Piece{l.number, b, err})
 	}
 	return []Piece{{Bytes: b, Err: err}}, lines
+}
+
+// isJSONObject reports whether the lines start with a JSON object.
+func isJSONObject(lines []line) bool {
+	var text bytes.Buffer
+	for _, l := range lines {
+		text.WriteString(l.text)
+	}
+	var object map[string]json.RawMessage
+	return json.NewDecoder(&text).Decode(&object) == nil && object != nil
 }
 
 func isBinary(data []byte) bool {

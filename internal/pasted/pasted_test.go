@@ -124,6 +124,9 @@ func TestErrors(t *testing.T) {
 		traced + `]`:                         "omits the payload",
 		traced + `] "\x00SpE"...(truncated)`: "truncated",
 
+		`{"data":[0,83,112,69]}`:              "JSON without a Buffer",
+		`{"type":"Buffer","data":[0.0,83.0]}`: `got "0.0", want a byte`,
+
 		"<Buffer 00 53 70 45 ... 12 more bytes>":                 "Node.js has left out",
 		"<Buffer 00 53 70 45 \u2026 1 more byte>":                "Node.js has left out",
 		"<Buffer 00 53 70 45 ... >":                              "Node.js has left out",
