@@ -107,33 +107,12 @@ func (m *monitor) status() ConsumerStatus {
 	}
 	m.mu.Unlock()
 	if r := m.run.Load(); r != nil {
-		r.describe(&s)
+		var err error
+		s.Held, s.Busy, err = r.describe()
+		s.Err = cmp.Or(err, s.Err)
 	}
 	if s.Err != nil {
 		s.Err = fmt.Errorf("amqpjms: consume from %s: %w", quoteDestination(m.from.Destination), escaped(s.Err))
 	}
 	return s
-}
-
-// stallLimit is how long a full consumer may settle nothing before its Status has an error.
-const stallLimit = 30 * time.Second
-
-// describe fills in what only the run knows.
-func (r *workRun) describe(s *ConsumerStatus) {
-	r.mu.Lock()
-	defer r.mu.Unlock() // not unlock, which may log
-	s.Held = r.held
-	working := false // on a first attempt, which may be slow, while at most one other has failed
-	for j := range r.running {
-		s.Busy = max(s.Busy, time.Since(j.since))
-		working = working || j.works[0].pauses == 0 && r.setbacks <= 1
-	}
-	switch still := time.Since(r.progressed); {
-	case r.lost:
-		s.Err = r.end
-	case (r.failing > 0 && !working || len(r.paused) > 0 && r.full) && r.credit <= 0 && still >= stallLimit:
-		s.Err = fmt.Errorf("stalled for %v: the held messages wait for a retry or their group", still.Round(time.Second))
-	case r.circling >= r.window.Limit(r.load()) && still >= stallLimit:
-		s.Err = fmt.Errorf("stalled for %v: the held messages keep coming back after ErrRedeliver", still.Round(time.Second))
-	}
 }

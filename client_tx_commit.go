@@ -9,10 +9,7 @@ import (
 	"time"
 
 	"github.com/amqpjms/amqpjms/internal/throttle"
-	"github.com/amqpjms/amqpjms/internal/transport"
 )
-
-const errCrowdedOut = reason("the work of other messages may have left no room")
 
 // A txUnit is work that is committed whole or not at all: that of Transact, or of one handled message.
 type txUnit struct {
@@ -43,9 +40,6 @@ type committer struct {
 	stopping     context.Context // of ConsumeTx, which then waits only briefly for sessions; nil for Transact
 	destinations map[Destination]tightness
 }
-
-// An acceptor accepts the inputs of a transaction.
-type acceptor func(context.Context, transport.TxnID, []*work) error
 
 // commit commits the units together, except for those whose err it sets. Its verdict is that on the
 // others. accept is nil for Transact.

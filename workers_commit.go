@@ -1,8 +1,10 @@
 package amqpjms
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/amqpjms/amqpjms/internal/transport"
 )
@@ -12,8 +14,21 @@ type workCommitter interface {
 	// recall adds what earlier runs know of a new message.
 	recall(*work)
 
-	// add takes a job whose message is to be accepted, and later passes it to r.committed. r.mu is held.
-	add(r *workRun, j *job)
+	// commitFirst commits the first messages, as many as may share a transaction. It returns for each of them why
+	// it was left out, or nil. After an error the transaction has failed, or its outcome is unknown.
+	commitFirst(context.Context, []*work, acceptor) (leftOut []error, _ error)
+}
+
+// An acceptor accepts the inputs of a transaction.
+type acceptor func(context.Context, transport.TxnID, []*work) error
+
+// workCommits is the part of a run that feeds its workCommitter. A job whose handler has succeeded frees the
+// handler, keeps its group, and waits here. One goroutine commits all that wait, again and again. So no two
+// transactions have acceptances at the same time: with each commit, ActiveMQ Classic would take every pending
+// acceptance of the link, whichever transaction it is in. The run's lock guards it.
+type workCommits struct {
+	toCommit  []*job // includes those of the current transaction, so the goroutine runs while there are any
+	commitErr error  // only a new attach shows what remains after a failed commit
 }
 
 // An output is an encoded message of a transaction.
@@ -30,6 +45,9 @@ const errCommitRefused = reason("the broker refused the commit")
 // errBlameless marks a failure that is not known to be the message's own. It does not count as an attempt.
 const errBlameless = reason("the message may not be at fault")
 
+// errCrowdedOut leaves out a message that only needs another transaction.
+const errCrowdedOut = reason("the work of other messages may have left no room")
+
 // commits reports whether a message is accepted in a transaction.
 func (r *workRun) commits(w *work) bool { return r.tx != nil && w.decision == settleAs(Accepted) }
 
@@ -38,19 +56,60 @@ func (r *workRun) awaitCommit(j *job) *job {
 	r.mu.Lock()
 	defer r.unlock()
 	r.measure(j.part, r.vacate(j))
-	r.committing++
-	r.tx.add(r, j)
+	r.move(stateCommitting, j.part...)
+	if r.toCommit = append(r.toCommit, j); len(r.toCommit) == 1 {
+		r.spawn(r.commitAll)
+	}
 	return r.proceed()
+}
+
+// commitAll commits until no job waits for that.
+func (r *workRun) commitAll() {
+	r.mu.Lock()
+	defer r.unlock()
+	for len(r.toCommit) > 0 {
+		leftOut := r.commitNext()
+		var again []*job
+		var done []*work
+		for i, j := range r.toCommit[:len(leftOut)] {
+			switch err := cmp.Or(r.commitErr, leftOut[i]); {
+			case err == errCrowdedOut:
+				again = append(again, j)
+			case r.committed(j, err):
+				done = append(done, j.part[0])
+			}
+		}
+		r.start()
+		r.reportUnlocked(done)
+		r.toCommit = slices.Replace(r.toCommit, 0, len(leftOut), again...)
+	}
+}
+
+// commitNext runs one transaction, and ends the run if that fails. r.mu is held, except during the transaction.
+func (r *workRun) commitNext() (leftOut []error) {
+	if r.commitErr != nil {
+		return make([]error, len(r.toCommit))
+	}
+	works := make([]*work, len(r.toCommit))
+	for i, j := range r.toCommit {
+		works[i] = j.part[0]
+	}
+	r.unlock()
+	leftOut, err := r.tx.commitFirst(r.working, works, r.acceptInputs)
+	r.mu.Lock()
+	if r.commitErr = err; err != nil {
+		r.finish(err)
+	}
+	return leftOut
 }
 
 // committed ends the wait for a commit. After an error the message fails as if in its handler, or is
 // released if the run ends. It reports whether the message is settled. r.mu is held.
 func (r *workRun) committed(j *job, err error) bool {
-	r.committing--
 	if err != nil {
 		w := j.part[0]
 		w.decision, w.outputs, w.uncommitted = tryAgain(), nil, err
-		r.queue.resume(j)
+		r.resume(j)
 		return false
 	}
 	r.settled(j.part, nil)

@@ -87,14 +87,13 @@ func (r *workRun) giveBack(j *job) *job {
 // is held.
 func (r *workRun) giveBackAlone(w *work) {
 	r.expect(w, nil)
-	r.paced, r.handling = r.paced-1, r.handling+1 // it takes a place in the window, so a slow listener slows the run
+	r.move(stateHandling, w) // it takes a place in the window, so a slow listener slows the run
 	r.spawn(func() {
 		returning := []*work{w}
 		err := r.settle(r.working, returning)
 		r.mu.Lock()
 		defer r.unlock()
 		r.reportUnlocked(returning)
-		r.paced, r.handling = r.paced+1, r.handling-1 // as settled expects
 		r.settled(returning, err)
 		r.start()
 	})
@@ -149,9 +148,6 @@ func (r *workRun) enqueue(w *work) {
 		a := alike[i]
 		r.forget(w.sum, a)
 		w.returns, w.wantedBack = a.returns, a.wanted
-		if w.circles() {
-			r.circling++
-		}
 		if a.place != nil {
 			w.ref = a.place.works[0].ref
 			a.place.works[0] = w

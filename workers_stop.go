@@ -13,7 +13,7 @@ func (r *workRun) stop(ctx context.Context, why error) {
 	defer cancel()
 	first := !isDone(r.ended)
 	// Whether there is anything to release, and so a need to catch up, depends on the running handlers.
-	r.awaitState(grace, func() bool { return !r.window.Behind() || r.handling+r.committing == 0 })
+	r.awaitState(grace, func() bool { return !r.window.Behind() || r.in[stateHandling]+r.in[stateCommitting] == 0 })
 	r.catchUp(grace)
 	r.withdrawCredit(ctx)
 	if r.policy.preSettled() {
@@ -46,7 +46,7 @@ func (r *workRun) finish(why error) {
 	close(r.ended)
 	for j, timer := range r.paused {
 		timer.Stop()
-		r.queue.resume(j)
+		r.resume(j)
 	}
 }
 
@@ -94,6 +94,12 @@ func (r *workRun) releaseRest(ctx context.Context) error {
 		return errors.Join(end, err)
 	}
 	return end
+}
+
+// awaitStragglers waits for the calls of the user's code that have outlived the run, and reports whether
+// they have returned.
+func (r *workRun) awaitStragglers(ctx context.Context) bool {
+	return await(ctx, &r.handlers) && await(ctx, &r.lastReports)
 }
 
 // withGrace returns a context that ends after Grace.

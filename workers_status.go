@@ -1,0 +1,30 @@
+package amqpjms
+
+import (
+	"fmt"
+	"time"
+)
+
+// stallLimit is how long a full run may settle nothing before it counts as stalled.
+const stallLimit = 30 * time.Second
+
+// describe returns how many messages the run holds, how long its oldest handler has run, and an error if
+// it is stalled or has lost its link.
+func (r *workRun) describe() (held int, busy time.Duration, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock() // not unlock, which may log
+	working := false    // on a first attempt, which may be slow, while at most one other has failed
+	for j := range r.running {
+		busy = max(busy, time.Since(j.since))
+		working = working || j.works[0].pauses == 0 && r.setbacks <= 1
+	}
+	switch still := time.Since(r.progressed); {
+	case r.lost:
+		err = r.end
+	case (r.failing > 0 && !working || len(r.paused) > 0 && r.full) && r.credit <= 0 && still >= stallLimit:
+		err = fmt.Errorf("stalled for %v: the held messages wait for a retry or their group", still.Round(time.Second))
+	case r.circling >= r.window.Limit(r.load()) && still >= stallLimit:
+		err = fmt.Errorf("stalled for %v: the held messages keep coming back after ErrRedeliver", still.Round(time.Second))
+	}
+	return r.held, busy, err
+}
