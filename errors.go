@@ -28,6 +28,9 @@ const (
 	ErrRedeliver      = reason("handed back to the broker") // for a handler to return; see Client.Consume
 )
 
+// ErrExpired is what [ConsumeOptions.Settled] gets for a message that SkipExpired has skipped.
+const ErrExpired = reason("the message has expired (ConsumeOptions.SkipExpired)")
+
 // A reason is an error that can be a constant.
 type reason string
 

@@ -70,18 +70,15 @@ func (r *workRun) commitAll() {
 	for len(r.toCommit) > 0 {
 		leftOut := r.commitNext()
 		var again []*job
-		var done []*work
 		for i, j := range r.toCommit[:len(leftOut)] {
-			switch err := cmp.Or(r.commitErr, leftOut[i]); {
-			case err == errCrowdedOut:
+			if err := cmp.Or(r.commitErr, leftOut[i]); err == errCrowdedOut {
 				again = append(again, j)
-			case r.committed(j, err):
-				done = append(done, j.part[0])
+			} else {
+				r.committed(j, err)
 			}
 		}
-		r.start()
-		r.reportUnlocked(done)
 		r.toCommit = slices.Replace(r.toCommit, 0, len(leftOut), again...)
+		r.start()
 	}
 }
 
@@ -104,17 +101,16 @@ func (r *workRun) commitNext() (leftOut []error) {
 }
 
 // committed ends the wait for a commit. After an error the message fails as if in its handler, or is
-// released if the run ends. It reports whether the message is settled. r.mu is held.
-func (r *workRun) committed(j *job, err error) bool {
+// released if the run ends. r.mu is held.
+func (r *workRun) committed(j *job, err error) {
 	if err != nil {
 		w := j.part[0]
 		w.decision, w.outputs, w.uncommitted = tryAgain(), nil, err
 		r.resume(j)
-		return false
+		return
 	}
-	r.settled(j.part, nil)
 	r.queue.remove(j, 1)
-	return true
+	r.settled(j.part, nil)
 }
 
 // acceptInputs accepts messages in a transaction. After an error, that must not be committed.

@@ -75,11 +75,10 @@ func (r *workRun) giveBack(j *job) *job {
 	r.mu.Lock()
 	defer r.unlock()
 	r.vacate(j)
-	r.settled(returning, err)
-	r.reportAsHandler(returning)
 	if place == nil {
 		r.queue.remove(j, 1)
 	}
+	r.settled(returning, err)
 	return r.proceed()
 }
 
@@ -87,13 +86,12 @@ func (r *workRun) giveBack(j *job) *job {
 // is held.
 func (r *workRun) giveBackAlone(w *work) {
 	r.expect(w, nil)
-	r.move(stateHandling, w) // it takes a place in the window, so a slow listener slows the run
+	r.move(stateHandling, w)
 	r.spawn(func() {
 		returning := []*work{w}
 		err := r.settle(r.working, returning)
 		r.mu.Lock()
 		defer r.unlock()
-		r.reportUnlocked(returning)
 		r.settled(returning, err)
 		r.start()
 	})

@@ -12,11 +12,12 @@ const (
 	statePaused                      // until its job is tried again
 	statePaced                       // it keeps coming back, so its outcome waits for a while
 	stateCommitting                  // its acceptance waits for a transaction
+	stateReporting                   // it is no longer held, but the listener has yet to be told
 	stateSettled                     // the run is done with it
 )
 
 func (s workState) String() string {
-	return [...]string{"new", "waiting", "handling", "paused", "paced", "committing", "settled"}[s]
+	return [...]string{"new", "waiting", "handling", "paused", "paced", "committing", "reporting", "settled"}[s]
 }
 
 // isHeld reports whether a message is received and not settled.
@@ -28,19 +29,21 @@ func (s workState) leadsTo(next workState) bool {
 	case stateNew, statePaused:
 		return next == stateWaiting
 	case stateWaiting:
-		return next == stateHandling || next == stateSettled
+		return next == stateHandling || next >= stateReporting
 	case stateHandling:
 		return next != stateNew && next != stateHandling
 	case statePaced:
 		return next == stateWaiting || next == stateHandling
 	case stateCommitting:
-		return next == stateWaiting || next == stateSettled
+		return next == stateWaiting || next >= stateReporting
+	case stateReporting:
+		return next == stateSettled
 	}
 	return false
 }
 
 // errWrongMove ends a run that has lost track of a message. Its messages then return to the broker.
-const errWrongMove = reason("amqpjms: workers: internal error, please report it")
+const errWrongMove = reason("workers: internal error, please report it")
 
 // workCounts count the messages of a run. Only move changes them.
 type workCounts struct {

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// stop ends the run for a reason, and waits for the running handlers within Grace.
+// stop ends the run for a reason, and waits for the running handlers and their reports within Grace.
 func (r *workRun) stop(ctx context.Context, why error) {
 	grace, cancel := r.withGrace(ctx)
 	defer cancel()
@@ -25,7 +25,7 @@ func (r *workRun) stop(ctx context.Context, why error) {
 	}
 	r.finish(why)
 	r.unlock()
-	await(grace, &r.handlers)
+	r.awaitCalls(grace)
 	r.stopReceiving()
 }
 
@@ -56,15 +56,18 @@ func (r *workRun) lose(err error) {
 		r.end = errors.Join(r.end, err)
 	}
 	r.finish(err)
-	r.lost = true
+	if !r.lost {
+		r.lost, r.lostWith = true, r.held+r.credit
+	}
 	r.cancelHandlers()
 }
 
 // releaseRest returns the messages that are not handled to the broker. It returns why Run ends.
 func (r *workRun) releaseRest(ctx context.Context) error {
 	r.mu.Lock()
+	end := r.end
 	overrun := func(what string, n int) {
-		r.end = errors.Join(escaped(r.end), ErrGraceOverrun.mark(fmt.Errorf("amqpjms: workers: %s after the grace of %v: %d", what, r.Grace, n)))
+		end = errors.Join(escaped(end), ErrGraceOverrun.mark(fmt.Errorf("amqpjms: workers: %s after the grace of %v: %d", what, r.Grace, n)))
 	}
 	if n := r.active.Load() - 1; n > 0 {
 		r.cancelHandlers()
@@ -77,18 +80,28 @@ func (r *workRun) releaseRest(ctx context.Context) error {
 		r.watchLoss()
 	}
 	r.forgetAll()
-	if r.lost {
-		r.window.Lost(r.held + r.credit)
+	lost, rest, late := r.lost, r.queue.rest(), r.in[stateReporting]
+	if lost {
+		r.window.Lost(r.lostWith)
+		r.reportLost(rest)
 	}
-	end, lost, rest := r.end, r.lost, r.queue.rest()
 	r.unlock()
 	ctx, cancel := r.withGrace(ctx)
 	defer cancel()
 	var err error
-	if lost {
-		err = r.reportLast(ctx, rest, func() { r.reportLost(rest) })
-	} else {
-		err = errors.Join(r.settle(ctx, rest), r.reportLast(ctx, rest, func() { r.report(rest) }))
+	if !lost {
+		err = r.settle(ctx, rest)
+		r.mu.Lock()
+		for _, w := range rest {
+			r.retire(w)
+		}
+		r.unlock()
+	}
+	if late == 0 {
+		late = r.awaitReports(ctx)
+	}
+	if late > 0 {
+		overrun("calls of ConsumeOptions.Settled not done", late)
 	}
 	if err != nil {
 		return errors.Join(end, err)
@@ -96,10 +109,10 @@ func (r *workRun) releaseRest(ctx context.Context) error {
 	return end
 }
 
-// awaitStragglers waits for the calls of the user's code that have outlived the run, and reports whether
-// they have returned.
-func (r *workRun) awaitStragglers(ctx context.Context) bool {
-	return await(ctx, &r.handlers) && await(ctx, &r.lastReports)
+// awaitCalls waits for the handlers and their reports, and reports whether all have returned before the end
+// of ctx.
+func (r *workRun) awaitCalls(ctx context.Context) bool {
+	return await(ctx, &r.handlers) && r.awaitReports(ctx) == 0
 }
 
 // withGrace returns a context that ends after Grace.

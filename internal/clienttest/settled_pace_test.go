@@ -1,0 +1,111 @@
+package clienttest
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestCleanStopLeavesTimeForASlowSettled(t *testing.T) {
+	for _, held := range []int{0, 500} {
+		t.Run(fmt.Sprint("Held ", held), func(t *testing.T) {
+			withTxRigs(t, kindsOfConsume(), func(t *testing.T, g *rig, consume consumeCall) {
+				const count = 1000
+				g.dial()
+				g.publish("q", numbered("", count)...)
+				var calls atomic.Int64
+				o := &amqpjms.ConsumeOptions{Held: held, Grace: 5 * time.Second, Settled: func(amqpjms.View, error) {
+					time.Sleep(50 * time.Millisecond)
+					calls.Add(1)
+				}}
+				require.NoError(t, consume(g.within(20*time.Second), g, o, asTextSays))
+				require.InDelta(t, 400, calls.Load(), 10, "20 s of calls")
+				require.Len(t, g.queued("q"), count-int(calls.Load()))
+			})
+		})
+	}
+}
+
+func TestSlowSettledShrinksTheWindow(t *testing.T) {
+	withTxRigs(t, kindsOfConsume(), func(t *testing.T, g *rig, consume consumeCall) {
+		g.dial()
+		g.publish("q", numbered("", 1000)...)
+		ended := inBackground(func() error {
+			return consume(g.within(20*time.Second), g, &amqpjms.ConsumeOptions{Settled: func(amqpjms.View, error) { time.Sleep(50 * time.Millisecond) }}, asTextSays)
+		})
+		time.Sleep(10 * time.Second)
+		require.Less(t, g.consumer().Held, 10)
+		require.NoError(t, <-ended)
+	})
+}
+
+func TestJobReportsASettledThatOutlastsGraceAndItsContext(t *testing.T) {
+	withTxRigs(t, kindsOfConsume(), func(t *testing.T, g *rig, consume consumeCall) {
+		g.dial()
+		g.publish("q", "good")
+		o := &amqpjms.ConsumeOptions{Limit: 1, Grace: time.Second, Settled: func(amqpjms.View, error) { time.Sleep(time.Minute) }}
+		assert.ErrorIs(t, consume(g.within(10*time.Second), g, o, asTextSays), amqpjms.ErrGraceOverrun)
+		time.Sleep(time.Minute)
+	})
+}
+
+func TestSettledKeepsTheOrderOfEachGroup(t *testing.T) {
+	withTxRigs(t, kindsOfConsume(), func(t *testing.T, g *rig, consume consumeCall) {
+		g.dial()
+		want := map[string][]string{}
+		for i := range 300 {
+			group := "abc"[i%7%3:][:1]
+			text := fmt.Sprint(group, "/", i)
+			g.publish("q", text)
+			want[group] = append(want[group], text)
+		}
+		var mu sync.Mutex
+		got := map[string][]string{}
+		o := &amqpjms.ConsumeOptions{Handlers: 4, Limit: 300, Settled: func(v amqpjms.View, _ error) {
+			text := textIn(v)
+			time.Sleep(time.Duration(text[len(text)-1]%5) * time.Millisecond)
+			mu.Lock()
+			defer mu.Unlock()
+			got[text[:1]] = append(got[text[:1]], text)
+		}}
+		require.NoError(t, consume(g.within(time.Hour), g, o, asTextSays))
+		require.Equal(t, want, got)
+	})
+}
+
+// A library that wraps the Client may keep a handler waiting until its user has seen an earlier report.
+func TestSettledDoesNotWaitForTheNextHandler(t *testing.T) {
+	withTxRigs(t, kindsOfConsume(), func(t *testing.T, g *rig, consume consumeCall) {
+		const count = 100
+		g.dial()
+		g.publish("q", numbered("", count)...)
+		reported := make(chan struct{}, 1)
+		reported <- struct{}{}
+		o := &amqpjms.ConsumeOptions{Limit: count, Settled: func(amqpjms.View, error) { reported <- struct{}{} }}
+		require.NoError(t, consume(g.within(time.Hour), g, o, func(context.Context, amqpjms.View) error {
+			<-reported
+			return nil
+		}))
+	})
+}
+
+func TestSettledTellsAnExpiredMessageFromOneThatIsGivenUp(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		past := time.Now().Add(-time.Hour)
+		g.broker.Publish("q", must((&amqp.Message{Value: "old", Properties: &amqp.MessageProperties{AbsoluteExpiryTime: &past}}).MarshalBinary()))
+		g.publish("q", "bad")
+		errs := make(chan error, 2)
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{SkipExpired: true, Settled: func(_ amqpjms.View, err error) { errs <- err }}, asTextSays)
+		require.ErrorIs(t, <-errs, amqpjms.ErrExpired)
+		require.NotErrorIs(t, <-errs, amqpjms.ErrExpired)
+	})
+}

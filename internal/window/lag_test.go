@@ -1,0 +1,31 @@
+package window
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestLag(t *testing.T) {
+	const most, due = 32, 100
+	for _, row := range []struct {
+		name        string
+		grace, took time.Duration
+		calls, want int
+	}{
+		{"none before the first call", time.Minute, 0, 0, 0},
+		{"one more for each quick call", time.Minute, time.Microsecond, 5, 5},
+		{"no more than most", time.Minute, 0, 1000, most},
+		{"100 ms of calls", time.Minute, 20 * time.Millisecond, 1000, 5},
+		{"a quarter of a short grace", 80 * time.Millisecond, 10 * time.Millisecond, 1000, 2},
+		{"none for slow calls", time.Minute, time.Second, 1000, 0},
+	} {
+		l := NewLag(most, row.grace)
+		for range row.calls {
+			l.Called(row.took)
+		}
+		require.Equal(t, due-row.want, l.Excess(due), row.name)
+		require.Zero(t, l.Excess(row.want), row.name)
+	}
+}
