@@ -224,6 +224,19 @@ func TestFullQueueStopsAPlainSender(t *testing.T) {
 	})
 }
 
+func TestTransactGivesUpOnAFullQueue(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *Broker, c *amqpjms.Client) {
+		b.Fail(orders(), Full)
+		start := time.Now()
+		time.AfterFunc(time.Second, func() { assert.Positive(t, c.Status().Blocked) })
+		require.ErrorIs(t, c.Transact(t.Context(), func(tx *amqpjms.Tx) error {
+			_, err := tx.Send(amqpjms.Producer{Destination: orders()}, amqpjms.NewText("a"))
+			return err
+		}), amqpjms.ErrNotSent)
+		require.Equal(t, 5*time.Second, time.Since(start).Truncate(time.Second))
+	})
+}
+
 func TestDeliveryLimitAppliesToWhatExists(t *testing.T) {
 	sales := amqpjms.Topic.Named("sales")
 	for limit, deadLetters := range map[int]int{1: 2, 12: 2, 13: 0, 0: 0, -1: 0, math.MaxInt: 0} {
