@@ -13,7 +13,7 @@ import (
 type session struct {
 	received, sent uint32 // the next transfer-ids
 	limit          uint32 // the first id that the broker does not want now
-	promised       uint32 // the highest limit so far, as frames may be on their way when it is lowered
+	promised       uint32 // the highest limit that the Client can know of; frames may be on their way when it is lowered
 }
 
 // countIncoming checks that a frame of the Client fits its session's window, and widens that in time.
@@ -52,7 +52,8 @@ func (c *connection) setLimit(s *session) {
 	if s.limit = s.received; !c.isAlarmed() {
 		s.limit += c.window
 	}
-	s.promised = max(s.promised, s.limit)
+	limit := s.limit
+	c.after(c.network.delay, func() { s.promised = max(s.promised, limit) })
 }
 
 // announceWindow opens or closes a session's window with a flow that names no link.
