@@ -57,7 +57,7 @@ func TestClientMemory(t *testing.T) {
 				}))
 			}
 			const connection = 4 << 20 // for its buffers to grow
-			assert.Less(t, sending, 3+connection/float64(len(body)), "one copy to encode, and two in go-amqp")
+			assert.Less(t, sending, 1.1+connection/float64(len(body)), "one copy to encode")
 			assert.Less(t, receiving, 2.2)
 
 			idle := time.Now()

@@ -36,8 +36,9 @@ func stopwatch(b *testing.B, messages int) func() cost {
 // A speedTable is a table of docs/performance.md.
 type speedTable struct {
 	paired.Settings
-	head []string
-	rows [][]string
+	head  []string
+	rows  [][]string
+	limit int // the side that is the limit, or 0
 }
 
 func speedSettings(b *testing.B) paired.Settings {
@@ -55,6 +56,11 @@ func newSpeedTable(s paired.Settings, unit, ours string, peers ...string) *speed
 	return &speedTable{Settings: s, head: head}
 }
 
+// addLimit adds two columns for a last side, which is the limit of the broker and the machine.
+func (t *speedTable) addLimit() {
+	t.limit, t.head = len(t.head)/2, append(t.head, "limit", "share")
+}
+
 // compare measures a row, if it is selected. The sides are in the order of the columns.
 func (t *speedTable) compare(name string, sides ...func() cost) {
 	const warmUpRounds = 2
@@ -70,7 +76,12 @@ func (t *speedTable) compare(name string, sides ...func() cost) {
 			cpus = append(cpus, float64(c.cpu.Microseconds())/float64(c.messages))
 		}
 		row = append(row, fmt.Sprintf("%s (%s µs)", paired.Whole(1/paired.Median(times[side])), paired.Whole(paired.Median(cpus))))
-		if side > 0 {
+		switch side {
+		case 0:
+		case t.limit:
+			share := paired.Divide(times[side], times[0])
+			row = append(row, fmt.Sprintf("%.2f (%.2f–%.2f)", share.Median, share.Min, share.Max))
+		default:
 			row = append(row, paired.Speedup(times[0], times[side]))
 		}
 	}

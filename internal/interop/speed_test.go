@@ -51,13 +51,13 @@ func BenchmarkClient(b *testing.B) {
 		jms(url, "consume")(b, small)
 	}
 	t := newSpeedTable(settings, "messages", "Client", "plain go-amqp", "Qpid JMS")
-	compare := func(size string, w traffic) {
-		t.compare("send, "+size, k.sending(w, ours.send, plain.send, jms(url, "send"))...)
-		t.compare("consume, "+size, k.consuming(w, ours.consume, plain.consume, jms(url, "consume"))...)
-	}
-	compare("256 B", small)
-	t.compare("consume with Settled, 256 B", k.consuming(small, ours.consumeSettled, plain.consume, jms(url, "consume"))...)
-	compare("1 MiB", large)
+	t.addLimit()
+	limit := limitSide{hostPort}
+	t.compare("send, 256 B", k.sending(small, ours.send, plain.send, jms(url, "send"), limit.send)...)
+	t.compare("consume, 256 B", k.consuming(small, ours.consume, plain.consume, jms(url, "consume"), limit.consume)...)
+	t.compare("consume with Settled, 256 B", k.consuming(small, ours.consumeSettled, plain.consume, jms(url, "consume"), limit.consume)...)
+	t.compare("send, 1 MiB", k.sending(large, ours.send, plain.send, jms(url, "send"))...)
+	t.compare("consume, 1 MiB", k.consuming(large, ours.consume, plain.consume, jms(url, "consume"))...)
 
 	requests, responder := traffic{amqpjms.Queue.Named("requests"), settings.Scaled(1500), 256, 1}, dialSide(b, url)
 	go responder.Consume(b.Context(), amqpjms.Consumer{Destination: requests.queue}, nil, func(ctx context.Context, v amqpjms.View) error {

@@ -43,6 +43,7 @@ func windowRows() (rows []windowRow) {
 			}
 			consume("work=0s,handlers=1", 20_000)
 			consume("work=0s,handlers=16", 20_000)
+			consume("settled,work=0s,handlers=1", 20_000)
 			consume("batches,work=0s,handlers=1", 20_000)
 			consume("transacted,work=0s,handlers=8", 10_000)
 			consume("work=10ms,handlers=1", 50)
@@ -52,7 +53,8 @@ func windowRows() (rows []windowRow) {
 		}
 	}
 	return append(rows,
-		windowRow{true, "senders=1", 0, 3000}, windowRow{true, "senders=16", 0, 15_000},
+		windowRow{true, "senders=1", 0, 3000}, windowRow{true, "senders=16", 0, 15_000}, windowRow{true, "senders=64", 0, 30_000},
+		windowRow{true, "size=1048576,senders=8", 0, 256}, windowRow{false, "size=1048576,senders=8", 0, 256},
 		windowRow{true, "senders=1", far, 40}, windowRow{true, "senders=16", far, 640})
 }
 

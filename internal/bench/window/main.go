@@ -18,10 +18,10 @@ import (
 
 // A lap holds the flags.
 type lap struct {
-	sendURL, consumeURL, queue       string
-	count, senders, handlers, groups int
-	work                             time.Duration
-	redelivered, batches, transacted bool
+	sendURL, consumeURL, queue                string
+	count, size, senders, handlers, groups    int
+	work                                      time.Duration
+	redelivered, batches, transacted, settled bool
 }
 
 func main() {
@@ -30,6 +30,7 @@ func main() {
 	flag.StringVar(&l.consumeURL, "consume", "", "URL for consuming")
 	flag.StringVar(&l.queue, "queue", "window", "name of an empty queue")
 	flag.IntVar(&l.count, "count", 1000, "number of messages")
+	flag.IntVar(&l.size, "size", 256, "bytes of a body")
 	flag.IntVar(&l.senders, "senders", 64, "number of sending goroutines")
 	flag.IntVar(&l.handlers, "handlers", 1, "number of handlers")
 	flag.IntVar(&l.groups, "groups", 0, "number of message groups")
@@ -37,6 +38,7 @@ func main() {
 	flag.BoolVar(&l.redelivered, "redelivered", false, "fail one delivery of each message first")
 	flag.BoolVar(&l.batches, "batches", false, "consume with ConsumeBatches")
 	flag.BoolVar(&l.transacted, "transacted", false, "consume with ConsumeTx, and send each message on to a topic")
+	flag.BoolVar(&l.settled, "settled", false, "set ConsumeOptions.Settled")
 	flag.Parse()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
@@ -57,7 +59,7 @@ func (l lap) send(ctx context.Context) time.Duration {
 	var sending sync.WaitGroup
 	for range l.senders {
 		sending.Go(func() {
-			m := &amqpjms.Message{Body: amqpjms.BytesBody(make([]byte, 256))}
+			m := &amqpjms.Message{Body: amqpjms.BytesBody(make([]byte, l.size))}
 			for n := int(next.Add(1)); n <= l.count; n = int(next.Add(1)) {
 				if l.groups > 0 {
 					m.GroupID = amqpjms.Some(strconv.Itoa(n % l.groups))
@@ -112,7 +114,11 @@ func (l lap) consume(ctx context.Context) (elapsed time.Duration) {
 		}
 		return nil
 	}
-	switch o := (&amqpjms.ConsumeOptions{Handlers: l.handlers}); {
+	o := &amqpjms.ConsumeOptions{Handlers: l.handlers}
+	if l.settled {
+		o.Settled = func(amqpjms.View, error) {}
+	}
+	switch {
 	case l.batches:
 		err = client.ConsumeBatches(running, from, o, func(ctx context.Context, batch []amqpjms.View) error {
 			for _, v := range batch {
