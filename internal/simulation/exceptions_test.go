@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -12,15 +11,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestExceptionsStandInTheManual(t *testing.T) {
-	manual, source := read(t, "../../docs/*.md"), read(t, "exceptions.go")
-	cited := regexp.MustCompile(`(\w+) exception = ("(?:[^"\\]|\\.)*")`).FindAllStringSubmatch(source, -1)
+func TestExceptionsAreKnownLimits(t *testing.T) {
+	limits, source := read(t, "../../docs/known-limits.md"), read(t, "exceptions.go")
+	cited := regexp.MustCompile(`(\w+) exception = "([^"]*)"`).FindAllStringSubmatch(source, -1)
 	require.NotEmpty(t, cited)
 	require.Len(t, cited, strings.Count(source, "exception ="))
 	for _, c := range cited {
-		sentence, err := strconv.Unquote(c[2])
-		require.NoError(t, err)
-		assert.True(t, strings.Contains(manual, sentence), "the manual lacks the sentence of %s: %s", c[1], sentence)
+		constant, name := c[1], c[2]
+		assert.Equal(t, 1, strings.Count(limits, " ### "+name+" "), "the number of known limits named %q, which %s cites", name, constant)
 	}
 }
 
