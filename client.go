@@ -24,7 +24,7 @@ import (
 //  2. workRun.mu guards a run, and its commitQueue.
 //  3. senderCache.mu guards the senders of a connection.
 //  4. No lock is taken while one of these is held: Client.mu, transport.Conn.mu, and those of monitor,
-//     lifetime, sendMemory, streamPosition, commitHistory, routeTable, and the types of package throttle.
+//     lifetime, sendMemory, exchangeSet, streamPosition, commitHistory, routeTable, and package throttle.
 //
 // So the transport never calls the Client while it holds its lock: it signals channels instead.
 
@@ -47,7 +47,8 @@ type ClientOptions struct {
 	// It never follows from TLS to a connection without.
 	Follow func(address string) bool
 
-	// Peer describes the broker. If zero, it is detected; [ServiceBus] only by its connection string.
+	// Peer describes the broker. If zero, it is detected; [ServiceBus] only by its connection string. If it
+	// is set, the Client still guards against the habits of the product that it detects.
 	Peer Peer
 
 	// Conn sets TLS, SASL and the virtual host. A connection that is silent for its IdleTimeout counts
@@ -80,6 +81,7 @@ type Client struct {
 	log      *slog.Logger
 	requests sync.Map // has a key for each ID that a Request waits for
 	sends    sendCounts
+	unrouted exchangeSet // those that were logged for dropping a message
 
 	// Close first ends consuming and then, when the handlers have finished, life.
 	life, consuming context.Context

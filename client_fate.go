@@ -16,7 +16,7 @@ const (
 	// These are ErrNotSent.
 	fateKept       fate = iota // nothing has left the process
 	fateRefused                // the peer refused it, and cannot have passed it on
-	fateUnroutable             // RabbitMQ released it, as no queue took it; for a topic see published
+	fateUnroutable             // RabbitMQ released it, as no queue took it; see client_release.go
 	fateRolledBack             // it was inside a transaction that is not committed
 
 	fateUnknown // ErrOutcomeUnknown: it has left, and none of the others is known to be true
@@ -32,14 +32,6 @@ func (f fate) because(cause error) verdict { return verdict{f, cause} }
 type verdict struct {
 	fate
 	cause error
-}
-
-// published returns the verdict on a message for which, as in JMS, a topic needs no subscribers.
-func (v verdict) published(to Destination) verdict {
-	if v.fate == fateUnroutable && to.Kind.IsTopic() {
-		return verdict{fate: fateSent}
-	}
-	return v
 }
 
 // in adds the step that failed to the cause.

@@ -51,7 +51,7 @@ func (c *Client) answer(request View, m *Message) (Producer, Message, error) {
 func (c *Client) logDroppedReply(ctx context.Context, to Destination, err error) {
 	why := "the requester has left"
 	switch {
-	case to.Kind == Queue && c.last().peer.isRabbitMQ() && strings.Contains(to.Name, "/"): // Spring AMQP writes EXCHANGE/KEY
+	case to.Kind == Queue && c.last().mayHave((*Peer).isRabbitMQ) && strings.Contains(to.Name, "/"): // Spring AMQP writes EXCHANGE/KEY
 		why = "no queue has that name; the address of an exchange is /exchanges/NAME/KEY"
 	case to.Kind == Queue:
 		why = "no queue has that name: the reply-to is wrong, or " + why

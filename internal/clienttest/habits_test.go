@@ -1,0 +1,289 @@
+package clienttest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
+	"github.com/amqpjms/amqpjms/internal/wire"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// announce has the broker name a product in its open.
+func (g *rig) announce(product, version string) {
+	g.broker.Product = product
+	g.broker.Greet = greetAll(amqptest.Greeting{Properties: map[string][]byte{"version": wire.AppendString(nil, version)}})
+}
+
+// dialServiceBus dials with a connection string, by which the Client detects Service Bus.
+func (g *rig) dialServiceBus() {
+	g.broker.Product, g.options.Conn.TLSConfig = "", g.serveTLS()
+	require.NoError(g.t, g.dialURL("Endpoint=sb://127.0.0.1/;SharedAccessKeyName=user;SharedAccessKey="+rigPassword))
+}
+
+// A habit is how a product answers a message, and what a Client may conclude from that.
+type habit struct {
+	product, version string
+	to               amqpjms.Destination
+	outcome          []byte
+	detected, chosen error // the verdicts without a Peer, and with one that has no Product
+}
+
+func sendingHabits() map[string]habit {
+	const artemis, classic, brokerJ, rabbit = "apache-activemq-artemis", "ActiveMQ", "Apache Qpid Broker-J Core", "RabbitMQ"
+	queue, topic := amqpjms.Queue.Named("q"), amqpjms.Topic.Named("news")
+	exchange := amqpjms.Destination{Kind: amqpjms.Queue, Name: "shop", Address: "/exchanges/shop/orders"}
+	rejected, released := amqptest.Rejected(), amqptest.Released()
+	stored := protocol.State{Outcome: protocol.Rejected, Condition: "failed", Description: "STORE COMMIT FAILED: timeout"}.Encode()
+	notSent, unknown := amqpjms.ErrNotSent, amqpjms.ErrOutcomeUnknown
+	return map[string]habit{
+		"Artemis rejects for a topic":         {artemis, "", topic, rejected, notSent, notSent},
+		"Artemis releases":                    {artemis, "", topic, released, notSent, notSent},
+		"Classic rejects for a topic":         {classic, "", topic, rejected, notSent, notSent},
+		"Classic rejects what it stored":      {classic, "", queue, stored, unknown, unknown},
+		"Broker-J rejects for a topic":        {brokerJ, "", topic, rejected, notSent, notSent},
+		"Broker-J releases":                   {brokerJ, "", topic, released, notSent, notSent},
+		"RabbitMQ rejects for a queue":        {rabbit, "4.2.0", queue, rejected, notSent, notSent},
+		"RabbitMQ rejects for a topic":        {rabbit, "4.2.0", topic, rejected, unknown, unknown},
+		"RabbitMQ rejects for an exchange":    {rabbit, "4.2.0", exchange, rejected, unknown, unknown},
+		"RabbitMQ has no such queue":          {rabbit, "4.2.0", queue, released, notSent, notSent},
+		"RabbitMQ has no subscribers":         {rabbit, "4.2.0", topic, released, nil, notSent},
+		"RabbitMQ 3 rejects for a topic":      {rabbit, "3.13.7", topic, rejected, unknown, unknown},
+		"RabbitMQ 3 has no subscribers":       {rabbit, "3.13.7", topic, released, nil, notSent},
+		"Service Bus rejects when throttling": {"", "", queue, amqptest.RejectedWith("com.microsoft:server-busy"), notSent, notSent},
+		"Service Bus times out":               {"", "", queue, amqptest.RejectedWith("com.microsoft:timeout"), unknown, unknown},
+	}
+}
+
+func TestVerdictsFollowEachProductsHabits(t *testing.T) {
+	for name, peer := range map[string]amqpjms.Peer{
+		"detected":                 {},
+		"no Product":               {Topics: true},
+		"no Product, and prefixes": {QueuePrefix: "/queues/", TopicPrefix: "/exchanges/amq.topic/"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRigs(t, sendingHabits(), func(t *testing.T, g *rig, h habit) {
+				want := h.chosen
+				if peer == (amqpjms.Peer{}) {
+					want = h.detected
+				}
+				g.announce(h.product, h.version)
+				g.options.Peer, g.broker.Outcome = peer, func(string, []byte) []byte { return h.outcome }
+				if h.product == "" {
+					g.dialServiceBus()
+				} else {
+					g.dial()
+				}
+				p, m := amqpjms.Producer{Destination: h.to}, amqpjms.NewText("")
+				_, sent := g.Send(t.Context(), p, m)
+				results, all := g.SendAll(t.Context(), p, []*amqpjms.Message{m})
+				for _, err := range []error{sent, all, results[0].Err, g.Forward(t.Context(), h.to, viewAsReceived(&amqp.Message{Value: ""}))} {
+					requireFate(t, err, want)
+				}
+			})
+		})
+	}
+}
+
+func TestReplyThatRabbitMQReleasesFailsForAPeerWithoutProduct(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.releaseAsRabbitMQ()
+		g.options.Peer = amqpjms.Peer{QueuePrefix: "/queues/"}
+		g.dial()
+		require.ErrorIs(t, g.Reply(t.Context(), viewAsReceived(requestFrom("gone")), amqpjms.NewText("")), amqpjms.ErrReleased)
+	})
+}
+
+func TestDetectedBrokerGetsTimeToDeleteASubscription(t *testing.T) {
+	withRigs(t, map[string]amqpjms.Peer{"detected": {}, "no Product": {Topics: true, Shares: true}}, func(t *testing.T, g *rig, peer amqpjms.Peer) {
+		g.options.Peer = peer
+		g.dial()
+		start := time.Now()
+		require.NoError(t, g.Consume(g.within(time.Second), amqpjms.Consumer{Destination: amqpjms.Topic.Named("news"), Subscription: "all", Shared: true}, nil,
+			func(context.Context, amqpjms.View) error { return nil }))
+		require.Greater(t, time.Since(start), time.Second)
+	})
+}
+
+// releaseAsRabbitMQ has the broker name RabbitMQ 4, and release every message.
+func (g *rig) releaseAsRabbitMQ() {
+	g.announce("RabbitMQ", "4.2.0")
+	g.broker.Outcome = func(string, []byte) []byte { return amqptest.Released() }
+}
+
+const uplinkDelay = 10 * time.Millisecond
+
+// A laggingConn delays each write, but for the one that closes the connection: go-amqp waits for that under
+// a lock, which stops the clock of a bubble.
+type laggingConn struct{ net.Conn }
+
+func (c laggingConn) Write(b []byte) (int, error) {
+	if !strings.Contains(string(b), "\x00\x53\x18") && len(b) > 8 {
+		time.Sleep(uplinkDelay)
+	}
+	return c.Conn.Write(b)
+}
+
+func (g *rig) dialLagging() {
+	g.options.DialContext = func(context.Context, string, string) (net.Conn, error) { return laggingConn{g.broker.Dial()}, nil }
+	g.dial()
+}
+
+func toNews() amqpjms.Producer { return amqpjms.Producer{Destination: amqpjms.Topic.Named("news")} }
+
+func TestReleaseBeforeADetachIsAnError(t *testing.T) {
+	m := amqpjms.NewText("")
+	withRigs(t, map[string]func(*rig) error{
+		"Send":    func(g *rig) error { return errorOf(g.Send(g.t.Context(), toNews(), m)) },
+		"SendAll": func(g *rig) error { return errorOf(g.SendAll(g.t.Context(), toNews(), []*amqpjms.Message{m})) },
+		"Forward": func(g *rig) error {
+			return g.Forward(g.t.Context(), toNews().Destination, viewAsReceived(requestFrom("replies")))
+		},
+		"Reply": func(g *rig) error { return g.Reply(g.t.Context(), viewAsReceived(requestFrom("replies")), m) },
+	}, func(t *testing.T, g *rig, send func(*rig) error) {
+		g.releaseAsRabbitMQ()
+		var detaches atomic.Bool
+		g.broker.Outcome = func(address string, _ []byte) []byte {
+			if detaches.Swap(false) {
+				time.AfterFunc(uplinkDelay/2, func() { g.broker.DetachWith(address, amqptest.Failure("amqp:invalid-field", nil)) })
+			}
+			return amqptest.Released()
+		}
+		g.dialLagging()
+		for before := range 3 { // the round trips that came before
+			for range before {
+				require.NoError(t, send(g))
+			}
+			detaches.Store(true)
+			err := send(g)
+			requireFate(t, err, amqpjms.ErrNotSent)
+			require.ErrorIs(t, err, amqpjms.ErrReleased)
+			var remote *amqp.Error
+			require.ErrorAs(t, err, &remote)
+			require.Equal(t, amqp.ErrCondInvalidField, remote.Condition)
+		}
+		require.Equal(t, 6, g.frames("transfer", ""))
+	})
+}
+
+func errorOf[T amqpjms.Stamp | []amqpjms.SendResult](_ T, err error) error { return err }
+
+func TestReleaseWithoutARoundTripIsNotSent(t *testing.T) {
+	withRigs(t, map[string]error{"silence": context.DeadlineExceeded, "cut": amqpjms.ErrReleased}, func(t *testing.T, g *rig, want error) {
+		g.releaseAsRabbitMQ()
+		g.answer("", amqptest.Answer{Silence: true})
+		g.dial()
+		sent := inBackground(func() error { return errorOf(g.Send(g.within(time.Hour), toNews(), amqpjms.NewText(""))) })
+		if !errors.Is(want, context.DeadlineExceeded) {
+			g.broker.Cut()
+		}
+		err := <-sent
+		requireFate(t, err, amqpjms.ErrNotSent)
+		require.ErrorIs(t, err, want)
+		require.Equal(t, 1, g.frames("transfer", ""))
+	})
+}
+
+func TestRefusedAttachIsARoundTripToo(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.releaseAsRabbitMQ()
+		g.answer("", amqptest.Answer{Refuse: "amqp:not-allowed"})
+		g.dial()
+		for range 3 {
+			require.NoError(t, errorOf(g.Send(t.Context(), toNews(), amqpjms.NewText(""))))
+		}
+	})
+}
+
+func TestReleasedMessagesShareRoundTrips(t *testing.T) {
+	const count = 200
+	type row struct {
+		outcome []byte
+		most    int
+	}
+	withRigs(t, map[string]row{"subscribers": {amqptest.Accepted(), 0}, "none": {amqptest.Released(), 3}}, func(t *testing.T, g *rig, r row) {
+		g.releaseAsRabbitMQ()
+		g.broker.Outcome = func(string, []byte) []byte { return r.outcome }
+		g.dialLagging()
+		roundTrips := func() int { return g.frames("attach", "") - 1 + g.frames("detach", "") }
+		var sending sync.WaitGroup
+		var ms []*amqpjms.Message
+		for range count {
+			ms = append(ms, amqpjms.NewText(""))
+			sending.Go(func() { assert.NoError(t, errorOf(g.Send(t.Context(), toNews(), amqpjms.NewText("")))) })
+		}
+		sending.Wait()
+		concurrent := roundTrips()
+		require.LessOrEqual(t, concurrent, r.most)
+		require.NoError(t, errorOf(g.SendAll(t.Context(), toNews(), ms)))
+		require.LessOrEqual(t, roundTrips()-concurrent, r.most)
+		require.EqualValues(t, 2*count, g.Status().Sent)
+	})
+}
+
+func TestExchangeThatRoutesNowhereIsLoggedOnce(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.releaseAsRabbitMQ()
+		g.dial()
+		warnings := func() int { return strings.Count(g.logs.String(), "level=WARN") }
+		at := func(address string) amqpjms.Producer {
+			return amqpjms.Producer{Destination: amqpjms.Destination{Kind: amqpjms.Topic, Name: "x", Address: address}}
+		}
+		m := amqpjms.NewText(privateBody)
+		for _, p := range []amqpjms.Producer{toNews(), at("/exchanges/amq.topic"), at("/exchanges/amq%2Etopic/a"), at("/exchange/amq.topic/a"), at("/topic/a")} {
+			must(g.Send(t.Context(), p, m))
+		}
+		require.Zero(t, warnings())
+
+		for i := range 3 {
+			must(g.Send(t.Context(), at(fmt.Sprint("/exchanges/amq.direct/nobody", i)), m))
+			g.broker.Cut()
+			time.Sleep(time.Second)
+		}
+		require.Equal(t, 1, strings.Count(g.logs.String(), "exchange=amq.direct"))
+		must(g.SendAll(t.Context(), at("/exchanges/shop"), []*amqpjms.Message{m, m}))
+		require.NoError(t, g.Forward(t.Context(), at("/exchange/old/key").Destination, viewAsReceived(requestFrom("replies"))))
+		require.Equal(t, 1, strings.Count(g.logs.String(), "exchange=shop"))
+		require.Equal(t, 1, strings.Count(g.logs.String(), "exchange=old"))
+
+		for i := range 300 {
+			must(g.Send(t.Context(), at(fmt.Sprint("/exchanges/many", i)), m))
+		}
+		require.Less(t, warnings(), 200)
+	})
+}
+
+func TestServiceBusAsksOnlyForASessionFilterThatIsMissing(t *testing.T) {
+	type row struct {
+		peer   amqpjms.Peer
+		filter string
+		asks   bool
+	}
+	const sessions = "com.microsoft:session-filter"
+	withRigs(t, map[string]row{
+		"has it":         {filter: sessions},
+		"another filter": {filter: "own-filter", asks: true},
+		"no Product":     {peer: amqpjms.Peer{TextAsData: true}, filter: "own-filter", asks: true},
+	}, func(t *testing.T, g *rig, r row) {
+		g.options.Peer = r.peer
+		g.answer("q", amqptest.Answer{Refuse: "amqp:not-allowed"})
+		g.dialServiceBus()
+		err := <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Link: func(o *amqp.ReceiverOptions) {
+			o.Filters = append(o.Filters, amqp.NewLinkFilter(r.filter, 0x137000000C, nil))
+		}}, nil)
+		require.ErrorAs(t, err, new(*amqp.Error))
+		require.Equal(t, r.asks, strings.Contains(err.Error(), sessions), "%v", err)
+		require.Equal(t, 1, g.frames("attach", ""))
+	})
+}

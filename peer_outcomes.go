@@ -1,0 +1,37 @@
+package amqpjms
+
+import (
+	"net/url"
+	"strings"
+
+	"github.com/Azure/go-amqp"
+)
+
+// This file holds what is known of the products' refusals, beyond peer_products.go.
+
+// releasesBeforeDetach reports whether the peer releases a message before it detaches the link because of it.
+// See incoming_link_transfer in rabbit_amqp_session.erl of RabbitMQ 4.0 to 4.3.
+func (p *Peer) releasesBeforeDetach() bool { return p.Product == productRabbitMQ }
+
+// otherExchange returns the exchange in an address of RabbitMQ, unless that is amq.topic or there is none.
+func otherExchange(address string) (name string, ok bool) {
+	if name, ok = strings.CutPrefix(address, exchangesV2); !ok {
+		name, ok = strings.CutPrefix(address, exchangeV1)
+	}
+	name, _, _ = strings.Cut(name, "/")
+	if plain, err := url.PathUnescape(name); err == nil {
+		name = plain
+	}
+	return name, ok && name != "amq.topic"
+}
+
+// timedOut reports whether a rejection only says that Service Bus has given up waiting. e may be nil.
+//
+// Microsoft's SDK for .NET reports this condition as ServiceTimeout (AmqpExceptionHelper.cs), after which the
+// service may have done what was asked:
+// https://learn.microsoft.com/azure/service-bus-messaging/service-bus-messaging-exceptions-latest
+// No other product uses the condition, so it counts also where the service is not detected.
+func timedOut(e *amqp.Error) bool { return e != nil && e.Condition == "com.microsoft:timeout" }
+
+// filterSession chooses a session of Service Bus; see session_receiver.go in Microsoft's azservicebus for Go.
+const filterSession = "com.microsoft:session-filter"
