@@ -129,6 +129,8 @@ func (c *connection) Attach(l *protocol.Link) {
 	case l.Coordinator:
 		l.Accept(protocol.Answer{Mixed: c.habits.settlesMixed})
 		l.Grant(c.credit)
+	case l.Address == "" && c.habits.releasesBeforeDetach: // no Client sends on it
+		l.Accept(protocol.Answer{})
 	case q == nil || q.kind == missing:
 		l.Refuse(protocol.Failure("amqp:not-found", nil))
 	case q.kind == forbidden:
@@ -170,6 +172,7 @@ func (c *connection) Detach(l *protocol.Link, _ bool) {
 		c.socket.client.disturb(0)
 	case l.Receiver:
 		c.receivers[l].leave()
+	case !l.Coordinator && l.Address == "":
 	case !l.Coordinator:
 		c.senders[l].leave()
 	case !c.habits.rollsBackLate:

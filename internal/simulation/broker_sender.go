@@ -89,6 +89,10 @@ func (s *sender) take(t protocol.Transfer) {
 	switch {
 	case q.deleted && q.habits.releasesUnroutable, q.kind == direct && len(q.receivers) == 0:
 		a.answer(protocol.State{Outcome: protocol.Released})
+	case q.kind == unroutable:
+		a.answer(protocol.State{Outcome: protocol.Released})
+		s.link.Detach(true, protocol.Failure("amqp:not-found", nil))
+		s.leave()
 	case q.deleted:
 		a.refuse("amqp:not-found")
 	case q.kind == crowded:

@@ -53,6 +53,10 @@ type habits struct {
 	// A message for a queue that is gone is released, not rejected (TestSendToMissingQueue).
 	releasesUnroutable bool
 
+	// A message for an exchange that is gone is released too, and only then is its link detached. A sender
+	// needs no address (TestClientReportsDeletedExchange).
+	releasesBeforeDetach bool
+
 	// A message for a topic is rejected if one subscriber cannot take it, although another has it
 	// (TestClientReportsPartlyRefusedMessage; Dispatch).
 	rejectsPartly bool
@@ -131,7 +135,7 @@ func brokerJ() habits {
 func rabbitMQ() habits {
 	return habits{name: "RabbitMQ", product: "RabbitMQ", version: "4.2.5", sessions: 64, whenFull: rejects,
 		returnsBehind: true, countsReleases: true, releasesUnroutable: true, rejectsPartly: true, lacksTransactions: true,
-		defaultLimit: 21, closesWindows: true}
+		releasesBeforeDetach: true, defaultLimit: 21, closesWindows: true}
 }
 
 // router has a broker behind it, which has the queues and the coordinator.

@@ -63,3 +63,18 @@ func TestAlarmHoldsUpSends(t *testing.T) {
 	require.NotNil(t, s.messages[1].notSentBy)
 	require.Equal(t, 1, s.messages[2].arrivals)
 }
+
+func TestDeletedExchangeFailsSends(t *testing.T) {
+	s, _ := withSmallQueue()
+	gone := &queuePlan{name: "gone", kind: unroutable}
+	a := &clientPlan{name: "A", ending: stays, calls: []callPlan{
+		{method: send, messages: []*message{s.add("m0", gone, 10)}},
+		{method: sendAll, after: time.Second, messages: []*message{s.add("m1", gone, 10), s.add("m2", gone, 10)}},
+	}}
+	s.habits, s.queues, s.clients = rabbitMQ(), append(s.queues, gone), []*clientPlan{a}
+	report, _ := judged(t, s)
+	require.Empty(t, report)
+	require.NotNil(t, s.messages[0].notSentBy)
+	require.ErrorContains(t, s.messages[0].notSentBy.err, "amqp:not-found")
+	require.NotNil(t, s.messages[1].notSentBy)
+}

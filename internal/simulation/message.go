@@ -15,7 +15,7 @@ const (
 
 // producer returns the Producer of a message that is not a reply.
 func (m *message) producer() amqpjms.Producer {
-	if m.to.kind == topic || m.to.kind == crowded {
+	if m.to.kind == topic || m.to.kind == crowded || m.to.kind == unroutable {
 		return amqpjms.Producer{Destination: amqpjms.Topic.Named(m.to.name)}
 	}
 	return amqpjms.Producer{Destination: amqpjms.Queue.Named(m.to.name)}

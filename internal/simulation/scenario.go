@@ -47,10 +47,11 @@ const (
 	missing    queueKind = "missing"
 	forbidden  queueKind = "forbidden"
 	unstorable queueKind = "unstorable" // in a transaction, only the commit is refused
+	unroutable queueKind = "unroutable" // a topic whose exchange is deleted whenever a sender has attached
 )
 
 func (k queueKind) takesNothing() bool {
-	return k == full || k == missing || k == forbidden || k == unstorable
+	return k == full || k == missing || k == forbidden || k == unstorable || k == unroutable
 }
 
 // The plain queues of every scenario.

@@ -141,6 +141,9 @@ func (c *chooser) chooseQueues() {
 	if c.habits.rejectsPartly {
 		c.broken = append(c.broken, c.queue("crowded", crowded))
 	}
+	if c.habits.releasesBeforeDetach {
+		c.broken = append(c.broken, c.queue("unroutable", unroutable))
+	}
 	c.chooseInput("in0")
 	if c.load == light && c.oneIn(3) {
 		c.chooseInput("in1")
