@@ -9,7 +9,8 @@
 //   - Catching up takes all returned messages from a broker that would reorder them otherwise.
 //
 // Care overrides these. A consumer that starts with messages which were delivered several times takes
-// them one by one, since one of them may be what ended the last process.
+// them one by one, since one of them may be what ended the last process. At a broker whose locks
+// end by themselves, a retry overrides them too.
 //
 // The package is only arithmetic: it reads no clock and has no lock.
 package window
@@ -76,6 +77,9 @@ type Link struct {
 	// Miscounts is set if the broker may reserve more messages for a link than its credit, when it gets
 	// more twice in a row before the rest is used up.
 	Miscounts bool
+
+	// Locks is set if the broker delivers a message again that is held for too long, which uses up its deliveries.
+	Locks bool
 }
 
 // An Arrival describes a received message.
@@ -93,6 +97,7 @@ type Load struct {
 	Finished    int  // of the active ones, those that only await their commit
 	Paced       int  // those that keep coming back from the broker, which must not take the place of others
 	Idle        bool // a handler is free, so the others wait for a retry or their group
+	Retrying    bool // a message waits for a retry, or one has failed and none was finished since
 }
 
 // Waiting returns the number of messages that an idle handler cannot take.
@@ -140,13 +145,20 @@ func (w *Window) Size(l Load) int {
 	return min(size+l.Paced, w.Limit(l))
 }
 
-// Limit returns the largest size that the count and the bytes of messages allow.
+// Limit returns the largest size that the count and the bytes of messages allow, and the broker's locks.
 func (w *Window) Limit(l Load) int {
 	if w.fixed {
 		return w.most
 	}
+	if w.Sheds(l) {
+		return min(w.base+l.Paced, w.most)
+	}
 	return min(max(l.Held+(maxBytes-l.Bytes)/max(w.size, 1), w.base), w.most)
 }
+
+// Sheds reports whether the window has only a message for each handler, and the consumer should take back
+// the credit beyond that. In an outage, further credit would only fetch the same messages again and again.
+func (w *Window) Sheds(l Load) bool { return w.link.Locks && l.Retrying }
 
 // TopsUp reports whether the consumer may issue credit while some is unused. If the broker miscounts
 // that, more messages return from a link than the next one takes, which can reorder a group. It counts
