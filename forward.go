@@ -234,7 +234,8 @@ const (
 	propertyDeadLetterSource = "DeadLetterSource"
 )
 
-// appendForward appends the message as it is forwarded to a destination of a peer.
+// appendForward appends the message as it is forwarded to a destination of a peer. The time since its
+// receipt counts against its ttl [amqp 3.2.1].
 func (v View) appendForward(dst []byte, peer Peer, to Destination, now time.Time) ([]byte, error) {
 	f := Forwarder{From: v.from().peer, To: peer, NodeDefault: v.from().nodeDefault}
 	f.To.Delay = cmp.Or(peer.Delay, DelayNone) // refuse a delay that the peer might ignore
@@ -252,29 +253,51 @@ func (v View) appendForward(dst []byte, peer Peer, to Destination, now time.Time
 	}
 	var m RawMessage
 	if err := cmp.Or(err, m.Parse(encoded)); err != nil {
-		return dst, err
+		return dst, withDelayAdvice(err)
 	}
-	return m.appendRedirected(dst, Change{}, peer, to, wasRedirected)
+	var c Change
+	if received := v.from().received; m.Header.TTL.Or(0) > 0 && !received.IsZero() {
+		lowered, _ := m.Header.LowerTTL(now.Sub(received), f.NodeDefault) // the broker expires it, by its own rules
+		c.Header = Some(lowered)
+	}
+	return m.appendRedirected(dst, c, peer, to, wasRedirected)
+}
+
+// withDelayAdvice makes the error for a relative delay without a creation-time say how to pass the message on.
+func withDelayAdvice(err error) error {
+	if e, ok := err.(*ValueError); ok && strings.HasSuffix(e.Err.Error(), "counts from is missing") {
+		return &ValueError{What: e.What, Value: e.Value, Err: fmt.Errorf("%w; if the delay is over, remove %s with a Change", e.Err, e.What)}
+	}
+	return err
 }
 
 // appendDeadLetter appends the copy of a message that the consumer has given up. A malformed message
 // becomes the data body of a new one.
 func (c Consumer) appendDeadLetter(dst, encoded []byte, to Destination, why string, now time.Time) ([]byte, error) {
-	notes := []Entry{{propertyDeadLetterReason, why}, {propertyDeadLetterSource, cmp.Or(c.Destination.Name, c.Destination.Address)}}
 	var m RawMessage
 	err := m.Parse(encoded)
 	if err == nil {
 		h := m.traces().history(&c.Peer, false) | wasScheduled | wasRedirected | wasGivenUp
-		dst, err = m.appendRedirected(dst, m.timeless(c.NodeDefault, notes), c.Peer, to, h)
+		dst, err = m.appendRedirected(dst, m.timeless(c.NodeDefault, c.deadLetterNotes(why)), c.Peer, to, h)
 	}
 	if !errors.As(err, new(*WireError)) {
 		return dst, err
 	}
+	return c.appendWrappedDeadLetter(dst, encoded, to, why, now)
+}
+
+// appendWrappedDeadLetter appends a dead letter whose data body is the whole message.
+func (c Consumer) appendWrappedDeadLetter(dst, encoded []byte, to Destination, why string, now time.Time) ([]byte, error) {
 	s, err := Producer{Peer: c.Peer, Destination: to}.Stamp(now, NewID())
 	if err != nil {
 		return dst, err
 	}
-	return Editor{}.Append(dst, s, &Message{Body: BytesBody(encoded), Properties: notes})
+	return Editor{}.Append(dst, s, &Message{Body: BytesBody(encoded), Properties: c.deadLetterNotes(why)})
+}
+
+// deadLetterNotes returns the properties that tell why and where a message was given up.
+func (c Consumer) deadLetterNotes(why string) []Entry {
+	return []Entry{{propertyDeadLetterReason, why}, {propertyDeadLetterSource, cmp.Or(c.Destination.Name, c.Destination.Address)}}
 }
 
 // timeless returns the change that forwards a message without ttl and delay, and sets properties.
