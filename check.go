@@ -74,6 +74,7 @@ func Check(msg []byte, p Peer) []Problem {
 	c.properties()
 	c.applicationProperties()
 	c.brokerProperties()
+	c.faults()
 	c.body()
 	c.limits()
 	c.texts()
@@ -306,15 +307,13 @@ const (
 	readBodyKeys    = "go-amqp keeps the last value"
 )
 
-const endsConsumers = ": accepted, and then closes the connection of every consumer" // observed with 4.2.5
-
-// annotationKeys reports annotation keys that are not symbols, reserved, duplicate or without a value.
+// annotationKeys reports annotation keys that are not symbols, reserved or duplicate.
 func (c *checker) annotationKeys(section []byte, in string) {
 	var r wire.Reader
 	outer, n := enterMap(&r, section)
-	seen, null := keys{}, keys{}
+	seen := keys{}
 	for range n {
-		key, value := RawValue(r.Value()), r.Next()
+		key := RawValue(r.Value())
 		if r.Skip(); r.Err() != nil {
 			break
 		}
@@ -326,10 +325,6 @@ func (c *checker) annotationKeys(section []byte, in string) {
 				continue
 			}
 			c.key(seen, name, in, readSectionKeys)
-			if in == "message-annotations" && value == wire.Null && !null[string(name)] {
-				null[string(name)] = true
-				c.each(in, quote(name)+" is null"+endsConsumers, (*Peer).failsOnNullAnnotation)
-			}
 			if in != "footer" && !bytes.HasPrefix(name, []byte("x-")) {
 				c.add(in, whoAMQP, "key "+quote(name)+" is reserved: it does not start with x-") // [amqp 3.2.10]
 			}
@@ -727,9 +722,6 @@ func (c *checker) body() {
 	const in = "body"
 	form := b.form()
 	switch form {
-	case formNone:
-		// live: Message: JMS to Go
-		c.defect(in, productRabbitMQ, "no section: ends the session (4.0) or the link (4.3)")
 	case formNull:
 		// service-bus: receive-lib-text-null, receive-jms-body-text-not-set
 		c.each(in, "amqp-value null ends the Java SDK's receiver, again on each new one", func(p *Peer) bool { return p.NoNullBody })

@@ -55,5 +55,8 @@ func TestArrayWithoutData(t *testing.T) {
 // AMQP allows any number of elements without data.
 func TestCheckDoesNotBlameAMQPForOurLimit(t *testing.T) {
 	problems := Check(encoded(t, `00 53 70 c0 02 01 41 00 53 77 e0 02 21 44`), BrokerJ())
-	require.Equal(t, []Problem{{"body", "go-amqp", "too many array elements of zero width: got 33, want at most 32: ends the link"}}, problems)
+	require.Equal(t, []Problem{
+		{"body", "Qpid Broker-J", "an array whose elements have no bytes: ends the sender's link, session or connection by default"},
+		{"body", "go-amqp", "too many array elements of zero width: got 33, want at most 32: ends the link"},
+	}, problems)
 }

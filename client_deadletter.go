@@ -38,6 +38,13 @@ func (s *consumption) outputDeadLetter(_ context.Context, d *work) error {
 	return err
 }
 
+// appendDeadLetter appends the copy of a message. If the broker could not take that copy, the message becomes the
+// body of another, so that nothing holds up a dead letter.
 func (s *consumption) appendDeadLetter(k *connection, dst []byte, d *work) ([]byte, error) {
-	return k.complete(s.workers.Consumer).appendDeadLetter(dst, d.view.Encoded(), s.options.DeadLetter, summary(d.err), time.Now())
+	from, to, why := k.complete(s.workers.Consumer), s.options.DeadLetter, summary(d.err)
+	b, err := from.appendDeadLetter(dst, d.view.Encoded(), to, why, time.Now())
+	if err == nil && k.checkFaults(b[len(dst):], to, time.Now()) != nil {
+		return from.appendWrappedDeadLetter(dst, d.view.Encoded(), to, why, time.Now())
+	}
+	return b, err
 }

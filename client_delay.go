@@ -26,6 +26,14 @@ func isDelayed(encoded []byte) bool {
 	return err != nil || !delay.Due(now) // Classic converts a delay of the wrong type
 }
 
+// waitsAt reports whether the message has a delay, or a schedule that the peer serves, which is not due yet.
+func (m *RawMessage) waitsAt(p *Peer, now time.Time) bool {
+	delay, err := m.DelayRequest(now)
+	return err == nil && !delay.Due(now) || slices.ContainsFunc(m.schedules(now.UnixMilli()), func(s schedule) bool {
+		return p.servesSchedule(s) && (s.name != propertyScheduledDelay || delay.Form != DelayProperty) // which was found due
+	})
+}
+
 // hasOwnSchedule reports whether an encoded message waits by a spelling that only this broker may serve.
 func (k *connection) hasOwnSchedule(encoded []byte) bool {
 	var m RawMessage

@@ -24,11 +24,15 @@ func messageEncoder(ctx context.Context, p Producer, m *Message, now time.Time, 
 // forwardEncoder returns an encoder for a received message that is forwarded.
 func forwardEncoder(ctx context.Context, to Destination, v View) encoder {
 	return func(k *connection, dst []byte) ([]byte, error) {
-		b, err := v.appendForward(dst, k.peer, to, time.Now())
+		now := time.Now()
+		b, err := v.appendForward(dst, k.peer, to, now)
 		if err != nil {
 			return dst, withClientPeer(err, "(Forwarder.To)")
 		}
 		encoded := b[len(dst):]
+		if err := k.checkFaults(encoded, to, now); err != nil {
+			return dst, err
+		}
 		if k.detected.dropsDelayed(to) && (isDelayed(encoded) || k.hasOwnSchedule(encoded)) {
 			k.warnOfDelay(to, DelayAbsolute)
 		}
@@ -36,8 +40,8 @@ func forwardEncoder(ctx context.Context, to Destination, v View) encoder {
 	}
 }
 
-// encode appends m to dst as p sends it to the connection's peer. It refuses a delay or schedule that the
-// broker would ignore, and may wait for the test of the scheduler to know that.
+// encode appends m to dst as p sends it to the connection's peer. It refuses what the broker cannot take,
+// and a delay or schedule that it would ignore. It may wait for the test of the scheduler to know that.
 func (k *connection) encode(ctx context.Context, dst []byte, p Producer, m *Message, now time.Time) ([]byte, Stamp, error) {
 	switch {
 	case m == nil:
@@ -64,6 +68,9 @@ func (k *connection) encode(ctx context.Context, dst []byte, p Producer, m *Mess
 	if err != nil {
 		return dst, Stamp{}, withConvertedTypes(err)
 	}
+	if err := k.checkFaults(b[len(dst):], p.Destination, now); err != nil {
+		return dst, Stamp{}, err
+	}
 	if namesSchedule(m.Properties) || namesSchedule(m.Annotations) {
 		if err := k.checkSchedules(ctx, b[len(dst):], s.DeliveryDelay > 0); err != nil {
 			return dst, Stamp{}, err
@@ -79,6 +86,47 @@ func (k *connection) encode(ctx context.Context, dst []byte, p Producer, m *Mess
 		return dst, Stamp{}, err
 	}
 	return b, s, nil
+}
+
+// checkFaults returns an error if the broker would lose an encoded message, deliver it early, or end the link
+// for it. It warns of other faults, once for each kind and connection. So it does of all if the broker has not
+// named its product, and only ClientOptions.Peer does.
+func (k *connection) checkFaults(encoded []byte, to Destination, now time.Time) error {
+	var m RawMessage
+	if k.detected.faults() == nil || m.Parse(encoded) != nil {
+		return nil
+	}
+	found := slices.DeleteFunc(m.findings(&k.detected, now.UnixMilli()), func(f finding) bool {
+		return f.harm == harmRejected || f.spares != nil && f.spares(&k.detected)
+	})
+	if len(found) == 0 {
+		return nil
+	}
+	waits := m.waitsAt(&k.detected, now)
+	for _, f := range found {
+		if early := f.harm == harmEarly || f.harm == harmUnread && waits; (early || f.harm == harmFatal) && k.isIdentified() {
+			what, name := f.place()
+			why := "at " + k.detected.Product + ", " + f.effect + "; " + f.remedy
+			if early {
+				return &ValueError{What: what, Value: name, Err: ErrUnsupported.because(why)}
+			}
+			return invalid(what, name, why)
+		}
+	}
+	for _, f := range found {
+		if _, warned := k.warnedOfFaults.LoadOrStore(f.fault, nil); !warned {
+			what, name := f.place()
+			k.log.Warn("amqpjms: the broker may mistreat a message, which is sent all the same: "+f.effect+"; "+f.remedy,
+				"address", k.address, "product", k.detected.Product, "destination", quoteDestination(to), "part", what+" "+name)
+		}
+	}
+	return nil
+}
+
+// isIdentified reports whether the broker itself has named a known product.
+func (k *connection) isIdentified() bool {
+	_, known := DetectPeer(k.amqp.Properties())
+	return known
 }
 
 func belowMillisecond(d time.Duration) bool { return 0 < d && d < time.Millisecond }

@@ -7,7 +7,7 @@ import (
 )
 
 // This file holds what Peer.Product decides when messages are sent and received. property_broker.go lists
-// the properties and annotations that each product acts on, and Check has its own list of their defects.
+// the properties and annotations that each product acts on, and check_broker_table.go what it cannot take.
 
 // Names of the predefined peers.
 const (
@@ -35,6 +35,9 @@ func announcesRabbitMQ(properties map[string]any) bool {
 // failsOnNullAnnotation reports whether the peer accepts a message annotation that is null, and then
 // ends the connection of every consumer.
 func (p *Peer) failsOnNullAnnotation() bool { return p.Product == productRabbitMQ }
+
+// ignoresCC reports whether a detected RabbitMQ does not route by the annotation x-cc.
+func (p *Peer) ignoresCC() bool { return !p.TemporaryQueues } // both came with 4.1
 
 // checksUserID reports whether the peer may refuse a message with the user-id of another connection.
 func (p *Peer) checksUserID() bool {

@@ -82,6 +82,7 @@ Problems
   property ""               Qpid JMS: hidden: the name is not a Java identifier
   property ""               Qpid JMS: list: its typed getters throw
   property "p"              Qpid JMS: ubyte: its typed getters throw
+  property ""               Qpid Broker-J: a list, map, array or described value: ends the sender's link, session or connection
   body                      Qpid JMS: several sections: only the last is read
   body                      Qpid JMS: no x-opt-jms-msg-type: read as a BytesMessage, also if it is a text
 `, out)
@@ -175,6 +176,7 @@ func TestJSONOfAMessage(t *testing.T) {
 				`"body":{"t":"bytes","v":""},"problems":[` +
 				`{"in":"message-annotations","who":"AMQP 1.0","what":"key \"a\" is reserved: it does not start with x-"},` +
 				`{"in":"message-id","who":"AMQP 1.0","what":"id at byte 0: got boolean, want string, ulong, uuid or binary"},` +
+				`{"in":"annotation \"a\"","who":"ActiveMQ Artemis","what":"a malformed value or invalid UTF-8: ends the sender's link, session or connection"},` +
 				`{"in":"annotation a","who":"AMQP 1.0","what":"a string is not valid UTF-8"},` +
 				`{"in":"annotation a","who":"Qpid JMS","what":"a string is not valid UTF-8: the application never gets the message"}],` +
 				`"header":{"durable":{"t":"null"},"priority":{"t":"null"},"ttl":{"t":"null"},` +

@@ -1,0 +1,267 @@
+package amqpjms
+
+import (
+	"bytes"
+	"math"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/amqpjms/amqpjms/internal/wire"
+)
+
+// ActiveMQ Classic copies a message's fields, properties, annotations and footer into a JMS message, to
+// schedule, group, expire and select it (InboundTransformer). This file tells which values it fails on.
+
+// classicText is the most bytes of a text in Classic's store, which uses Java's writeUTF.
+const classicText = math.MaxUint16
+
+// javaLength returns the length of UTF-8 text in Java's modified UTF-8.
+func javaLength(text []byte) int {
+	n := len(text)
+	for _, b := range text {
+		switch {
+		case b == 0:
+			n++
+		case b >= 0xf0:
+			n += 2 // two surrogates of three bytes
+		}
+	}
+	return n
+}
+
+// exceedsClassicText reports whether a value, after a prefix of n bytes, is a text that Classic cannot store.
+func exceedsClassicText(v RawValue, n int) bool {
+	if 2*len(v)+n <= classicText {
+		return false
+	}
+	r := wire.NewReader(v)
+	_, _, text := r.Scalar()
+	return javaLength(text)+n > classicText
+}
+
+// hasLongName reports whether the name of an entry is too long. That of an annotation gets a prefix.
+func (p part) hasLongName() bool {
+	if p.in == inProperty {
+		return exceedsClassicText(p.key, 0)
+	}
+	return exceedsClassicText(p.key, len("JMS_AMQP_MA_"))
+}
+
+// isLongField reports whether a field, or a property that sets one, is too long for the store of a queue.
+func (p part) isLongField() bool {
+	if p.header.Mode != Persistent || 2*len(p.value) < classicText-len("AMQP_BINARY:") || !p.goesToQueue() {
+		return false
+	}
+	switch {
+	case p.in == inProperty:
+		return slices.Contains([]string{"JMSXGroupID", "JMSCorrelationID", "JMSType", "JMSReplyTo"}, string(p.name)) && exceedsClassicText(p.value, 0)
+	case p.field == FieldTo || p.field == FieldContentType || p.field == FieldContentEncoding || p.field == FieldReplyToGroupID:
+		return false
+	case p.typ == wire.Binary && p.field != FieldUserID: // an id, in hexadecimal
+		id, _ := p.value.Bytes()
+		return len("AMQP_BINARY:")+2*len(id) > classicText
+	}
+	return exceedsClassicText(p.value, 0)
+}
+
+// goesToQueue reports whether the message does not say that it goes to a topic or a temporary destination.
+func (p part) goesToQueue() bool {
+	var m RawMessage
+	_ = m.Parse(p.message) // it has been parsed before
+	annotation, _ := m.Annotation(AnnotationDestination)
+	kind, _ := annotation.Int()
+	return DestinationKindFrom(kind, nil) == Queue
+}
+
+// holdsForeignValue reports whether a list or map has an item that is not one of Java's primitives, or a
+// key that is not a string (MarshallingSupport). Classic converts unsigned numbers, symbols and binaries
+// only outside lists and maps.
+func (p part) holdsForeignValue() bool {
+	return p.value.holds(0, func(item RawValue, _ int, isKey bool) bool {
+		if isKey {
+			return item.typ() != wire.String || exceedsClassicText(item, 0)
+		}
+		const stored typeSet = 1<<wire.Null | 1<<wire.Boolean | 1<<wire.Byte | 1<<wire.Short | 1<<wire.Int | 1<<wire.Long |
+			1<<wire.Float | 1<<wire.Double | 1<<wire.Char | 1<<wire.String | 1<<wire.List | 1<<wire.Map
+		return !stored.has(item.typ())
+	})
+}
+
+// javaText returns the string that Classic makes of a string, symbol or binary.
+func (p part) javaText() (string, bool) {
+	if b, ok := p.value.Bytes(); ok {
+		return string(b), true
+	}
+	return p.value.Text()
+}
+
+// javaInteger returns the value as Classic converts it to an integer of 32 or 64 bits (TypeConversionSupport).
+func (p part) javaInteger(bits int) (int64, bool) {
+	if text, ok := p.javaText(); ok {
+		n, err := strconv.ParseInt(text, 10, bits)
+		return n, err == nil
+	}
+	n := p.value.number().n
+	isLong := p.typ == wire.Long || p.typ == wire.Ulong || n > math.MaxInt32
+	return n, p.typ.IsInteger() && (bits == 64 || !isLong)
+}
+
+// javaMode returns what a property JMSDeliveryMode means to Classic.
+func (p part) javaMode() (persistent, ok bool) {
+	if n, ok := p.javaInteger(32); ok {
+		return n == 2, true
+	}
+	if text, ok := p.javaText(); ok {
+		persistent = strings.EqualFold(text, "PERSISTENT")
+		return persistent, persistent || strings.EqualFold(text, "NON_PERSISTENT")
+	}
+	return p.value.Bool()
+}
+
+// misfitsName reports whether Classic acts on the name of an entry, and cannot convert its value
+// (ActiveMQMessage.setObjectProperty).
+func (p part) misfitsName() bool {
+	if p.typ == wire.Null {
+		return p.in == inProperty && string(p.name) == "AMQ_SCHEDULED_CRON"
+	}
+	if p.in == inAnnotation {
+		switch string(p.name) {
+		case AnnotationDeliveryTime, AnnotationDeliveryDelay, annotationPeriod, "x-opt-delivery-repeat":
+			return !numberTypes.has(p.typ)
+		case annotationCron:
+			return p.typ != wire.String || !p.isCron()
+		}
+		return false
+	}
+	switch string(p.name) {
+	case "JMSXDeliveryCount", "JMSXGroupSeq", "JMSPriority":
+		_, ok := p.javaInteger(32)
+		return !ok
+	case "JMSExpiration", "JMSTimestamp":
+		_, ok := p.javaInteger(64)
+		return !ok
+	case propertyScheduledDelay, "AMQ_SCHEDULED_PERIOD":
+		n, ok := p.javaInteger(64)
+		return n < 0 || !ok && textTypes.has(p.typ) // it takes other types for null
+	case "AMQ_SCHEDULED_REPEAT":
+		n, ok := p.javaInteger(32)
+		return ok && n < 0 || !ok && textTypes.has(p.typ)
+	case "AMQ_SCHEDULED_CRON":
+		return !p.isCron()
+	case "JMSXGroupID", "JMSCorrelationID", "JMSType":
+		return p.typ == wire.Char || p.typ == wire.List || p.typ == wire.Map
+	case "JMSRedelivered":
+		return p.typ != wire.Boolean && !textTypes.has(p.typ)
+	case "JMSDeliveryMode":
+		_, ok := p.javaMode()
+		return !ok
+	case "JMSReplyTo":
+		address, ok := p.javaText()
+		return !ok || !isClassicAddress([]byte(address))
+	}
+	return false
+}
+
+// endsDurability reports whether a property JMSDeliveryMode makes a durable message non-persistent.
+func (p part) endsDurability() bool {
+	persistent, ok := p.javaMode()
+	return p.header.Mode == Persistent && ok && !persistent
+}
+
+// shortensDelay reports whether a property AMQ_SCHEDULED_DELAY replaces a longer delay of the annotations.
+func (p part) shortensDelay() bool {
+	own, _ := p.javaInteger(64)
+	return p.wait > max(own, 0)
+}
+
+// isNoLong reports whether Classic cannot convert the value to a long.
+func (p part) isNoLong() bool {
+	_, ok := p.javaInteger(64)
+	return !ok
+}
+
+// isNotTrue reports whether Classic converts a null, boolean or text to false.
+func (p part) isNotTrue() bool {
+	text, _ := p.javaText()
+	value, _ := p.value.Bool()
+	return !value && !strings.EqualFold(text, "true")
+}
+
+// isCron reports whether Classic takes the value for a cron entry (CronParser).
+func (p part) isCron() bool {
+	text, _ := p.javaText()
+	limits := [...][2]int{{0, 60}, {0, 24}, {1, 32}, {1, 12}, {0, 6}}
+	tokens := strings.Fields(text)
+	if len(tokens) != len(limits) {
+		return false
+	}
+	for i, token := range tokens {
+		values, step, steps := strings.Cut(token, "/")
+		if n, err := strconv.Atoi(step); steps && (err != nil || n == 0) {
+			return false
+		}
+		for _, value := range strings.FieldsFunc(values, func(r rune) bool { return r == ',' || r == '-' }) {
+			n, err := strconv.Atoi(value)
+			outside := !steps && (n < limits[i][0] || n > limits[i][1]) // a step may skip such values
+			if value != "*" && value != "?" && (err != nil || outside) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// isBadAddress reports whether the field to or reply-to is no destination for Classic.
+func (p part) isBadAddress() bool {
+	if p.field != FieldTo && p.field != FieldReplyTo {
+		return false
+	}
+	address, ok := p.value.text(wire.String)
+	return ok && !isClassicAddress(address)
+}
+
+// isClassicAddress reports whether Classic can make a destination of an address (ActiveMQDestination).
+func isClassicAddress(address []byte) bool {
+	isBlank := func(r rune) bool { return r <= ' ' }
+	isEmpty := func(name []byte) bool {
+		for _, prefix := range [...]string{"queue://", "topic://", "temp-queue://", "temp-topic://"} {
+			if len(name) >= len(prefix) && string(name[:len(prefix)]) == prefix {
+				name = name[len(prefix):]
+				break
+			}
+		}
+		return len(bytes.TrimFunc(name, isBlank)) == 0
+	}
+	if isEmpty(address) {
+		return false
+	}
+	names, options, _ := bytes.Cut(address, []byte("?"))
+	if bytes.IndexByte(options, '%') >= 0 {
+		for option := range strings.SplitSeq(string(options), "&") {
+			if _, err := url.QueryUnescape(option); err != nil && strings.Contains(option, "=") {
+				return false
+			}
+		}
+	}
+	for _, rest, more := bytes.Cut(names, []byte(",")); more; {
+		var name []byte
+		name, rest, more = bytes.Cut(rest, []byte(","))
+		if name = bytes.TrimFunc(name, isBlank); len(name) > 0 && isEmpty(name) {
+			return false
+		}
+	}
+	return true
+}
+
+// hasUnreadKey reports whether Classic fails on the key of an entry.
+func (p part) hasUnreadKey() bool {
+	switch p.in {
+	case inProperty:
+		return p.key.typ() != wire.String || len(p.name) == 0 || isInvalidString(p.key, 0, true)
+	case inFooter:
+		return p.hasNullKey()
+	}
+	return p.hasNoSymbolKey()
+}

@@ -1,0 +1,204 @@
+package amqpjms
+
+import (
+	"bytes"
+	"errors"
+	"math"
+	"strconv"
+
+	"github.com/amqpjms/amqpjms/internal/goamqp"
+	"github.com/amqpjms/amqpjms/internal/wire"
+)
+
+// This file has the conditions of the rows in check_broker_table.go, except for those of ActiveMQ Classic alone.
+
+// hasWrongType reports whether a field other than an id has the wrong type.
+func (p part) hasWrongType() bool {
+	want := typeOfField(p.field)
+	return want != wire.None && p.typ != want
+}
+
+// isWrongID reports whether an id has a type that no id may have [amqp 3.2.11 to 3.2.14].
+func (p part) isWrongID() bool {
+	const idTypes typeSet = 1<<wire.String | 1<<wire.Ulong | 1<<wire.UUID | 1<<wire.Binary
+	return typeOfField(p.field) == wire.None && !idTypes.has(p.typ)
+}
+
+func (p part) hasNoSymbolKey() bool { return p.key.typ() != wire.Symbol }
+func (p part) hasNullKey() bool     { return p.key.isNull() }
+
+// hasReservedKey reports whether AMQP reserves or forbids the key of an annotation [amqp 3.2.10].
+func (p part) hasReservedKey() bool {
+	return p.hasNoSymbolKey() || !bytes.HasPrefix(p.name, []byte("x-"))
+}
+
+func isInvalidString(v RawValue, _ int, _ bool) bool {
+	r := wire.NewReader(v)
+	return r.Next() == wire.String && r.String() == nil && r.Err() != nil
+}
+
+// isUndecodable reports whether Proton-J, which Artemis and Classic use, fails to decode the value. It takes
+// the sections of a body in any order.
+func (p part) isUndecodable() bool {
+	return p.isOrHolds(isInvalidString) || (p.in != inBody || p.typ != wire.None) && p.isMalformed()
+}
+
+func (p part) isUndecodableProperty() bool {
+	return p.key.typ() != wire.String || isInvalidString(p.key, 0, true) || undecodedTypes.has(p.typ) && p.isUndecodable()
+}
+
+// isZeroWidthArray reports whether an array has elements, and none of them has bytes, such as true.
+func isZeroWidthArray(v RawValue, _ int, _ bool) bool {
+	r := wire.NewReader(v)
+	if r.Next() != wire.Array {
+		return false
+	}
+	_, _, n := r.Array()
+	if r.Err() != nil {
+		return errors.As(r.Err().Err, new(wire.ZeroWidthError))
+	}
+	return n > 0 && r.Len() == 0
+}
+
+func (p part) holdsZeroWidthArray() bool { return p.isOrHolds(isZeroWidthArray) }
+
+// endsInZeroWidthArray reports whether the message ends with such an array, which Proton-J takes for truncated.
+func (p part) endsInZeroWidthArray() bool {
+	return p.isOrHolds(func(v RawValue, _ int, _ bool) bool {
+		return isZeroWidthArray(v, 0, false) && bytes.HasSuffix(p.message, v)
+	})
+}
+
+// isNoEmptyArray reports whether the value is anything but an empty array, which Broker-J reads as null.
+func (p part) isNoEmptyArray() bool {
+	if p.typ != wire.Array {
+		return true
+	}
+	r := wire.NewReader(p.value)
+	_, _, n := r.Array()
+	return n > 0 || r.Err() != nil
+}
+
+// exceedsBrokerJDepth reports whether the value has more levels than Broker-J allows by default.
+func (p part) exceedsBrokerJDepth() bool {
+	const limit = 50
+	around := 1 // the list or map of the section
+	if p.in == inBody {
+		around = 0
+	}
+	r := wire.NewReader(p.value)
+	return r.TooDeep(wire.MaxDepth - limit + around)
+}
+
+// repeatsKey reports whether a map, in or inside the value, has a key again after a value that is not null.
+func (p part) repeatsKey() bool {
+	return p.isOrHolds(func(v RawValue, _ int, _ bool) bool {
+		r := wire.NewReader(v)
+		if r.Next() != wire.Map {
+			return false
+		}
+		var seen keySet
+		for _, n := r.Map(); n > 0 && r.Err() == nil; n-- {
+			if key, value := r.Value(), RawValue(r.Value()); seen.has(key) {
+				return true
+			} else if !value.isNull() {
+				seen.add(key)
+			}
+		}
+		return false
+	})
+}
+
+// A keySet holds encoded keys. It allocates only for many.
+type keySet struct {
+	n    int
+	few  [64][]byte
+	rest map[string]bool
+}
+
+func (s *keySet) has(key []byte) bool {
+	for _, had := range s.few[:s.n] {
+		if bytes.Equal(had, key) {
+			return true
+		}
+	}
+	return s.rest[string(key)]
+}
+
+func (s *keySet) add(key []byte) {
+	switch {
+	case s.n < len(s.few):
+		s.few[s.n] = key
+		s.n++
+	case s.rest == nil:
+		s.rest = map[string]bool{string(key): true}
+	default:
+		s.rest[string(key)] = true
+	}
+}
+
+// hasForeignDescriptor reports whether a described value is not one of the composites that AMQP itself defines.
+func (p part) hasForeignDescriptor() bool {
+	r := wire.NewReader(p.value)
+	code, symbol := r.Descriptor()
+	return r.Next() != wire.List || !goamqp.IsComposite(code) && !bytes.HasPrefix(symbol, []byte("amqp:"))
+}
+
+// holdsCompactArray reports whether the value has an array whose elements are in an encoding that RabbitMQ
+// knows only outside arrays.
+func (p part) holdsCompactArray() bool {
+	return p.isOrHolds(func(v RawValue, _ int, _ bool) bool {
+		r := wire.NewReader(v)
+		if r.Next() != wire.Array {
+			return false
+		}
+		_, constructor, _ := r.Array()
+		if len(constructor) == 0 {
+			return false
+		}
+		code := constructor[len(constructor)-1]
+		if size, fixed := wire.FixedSize(code); fixed && size == 0 {
+			return false // see isZeroWidthArray
+		}
+		switch t := wire.TypeOf(code); t {
+		case wire.Decimal32, wire.Decimal64, wire.Decimal128:
+			return true
+		case wire.Uint, wire.Ulong, wire.Int, wire.Long, wire.List, wire.Map, wire.Array:
+			widest := wire.BeginArray(make([]byte, 0, 16), t)
+			return code != widest[len(widest)-1]
+		}
+		return false
+	})
+}
+
+// holdsNoErlangNumber reports whether the value has a decimal, a NaN or an infinity, which Erlang lacks.
+func (p part) holdsNoErlangNumber() bool {
+	return p.isOrHolds(func(v RawValue, _ int, _ bool) bool {
+		f, isBinary := v.Float()
+		return floatTypes.has(v.typ()) && (!isBinary || math.IsNaN(f) || math.IsInf(f, 0))
+	})
+}
+
+func (p part) isNoListOfStrings() bool {
+	return p.typ != wire.List || p.value.holds(0, func(item RawValue, _ int, _ bool) bool { return item.typ() != wire.String })
+}
+
+// isBadExpiration reports whether RabbitMQ reads the annotation for a message without a ttl, and fails.
+func (p part) isBadExpiration() bool {
+	const tenYears = 315_360_000_000
+	text, _ := p.value.Text()
+	n, err := strconv.ParseInt(text, 10, 64)
+	return !p.header.TTL.ok && (err != nil || n < 0 || n > tenYears)
+}
+
+// isBadPriority reports whether RabbitMQ reads the annotation for a message without a priority, and cannot write it.
+func (p part) isBadPriority() bool {
+	r := wire.NewReader(p.value)
+	t, n := r.Fixed()
+	return !p.header.Priority.ok && (t.IsInteger() || t == wire.Char || t == wire.Timestamp) && n > math.MaxUint8
+}
+
+// isPassedOn reports whether RabbitMQ delivers the annotation, and does not replace it with its own.
+func (p part) isPassedOn() bool {
+	return string(p.name) != "x-exchange" && string(p.name) != "x-routing-key"
+}

@@ -1,0 +1,119 @@
+package amqpjms
+
+import "github.com/amqpjms/amqpjms/internal/wire"
+
+// This file is the table of what each broker cannot take. TestCensus in internal/interop proves each row on
+// the brokers, and fails if one mistreats a message for which there is no row.
+
+// faults returns the rows of the peer's product.
+func (p *Peer) faults() []fault {
+	switch p.Product {
+	case productArtemis:
+		return artemisFaults[:]
+	case productActiveMQ:
+		return classicFaults[:]
+	case productBrokerJ:
+		return brokerJFaults[:]
+	case productRabbitMQ:
+		return rabbitFaults[:]
+	}
+	return nil
+}
+
+// The ends of effects.
+const (
+	endsSender     = ": ends the sender's link, session or connection"
+	endsConsumers  = ": accepted, and then closes the connection of every consumer"
+	neverDelivered = ": accepted, but never delivered"
+	storedUnread   = ": the message is stored unread, so its delay is ignored, as are its group, time to live and selectors"
+)
+
+// rejectedIfFirst is an effect at Artemis, which routes later messages of a link as it did the first.
+const rejectedIfFirst = "not a number: the message is rejected if it is the first on its link"
+
+// Remedies of several rows.
+const (
+	haveSenderMend = "have its sender correct it"
+	sendAsText     = "send the value as a string or a long, or in the body"
+	renameProperty = "rename the property"
+)
+
+const (
+	inAnnotations = inAnnotation | inDeliveryAnnotation
+	inEntries     = inProperty | inAnnotations | inFooter
+	inCopied      = inProperty | inAnnotation | inFooter // what Classic copies into a JMS message
+	anywhere      = inField | inEntries | inBody
+
+	undecodedTypes = nestingTypes | 1<<wire.String | 1<<wire.None // those that isUndecodable can find
+)
+
+var artemisFaults = [...]fault{ // AMQPMessage
+	{in: inField, has: part.hasWrongType, harm: harmFatal, effect: "a field of the wrong type" + endsSender, remedy: haveSenderMend},
+	{in: inAnnotations, has: part.hasNoSymbolKey, harm: harmFatal, effect: "a key that is not a symbol" + endsSender, remedy: "remove it, or use a symbol that starts with x-"},
+	{in: inField | inAnnotations, types: undecodedTypes, has: part.isUndecodable, harm: harmFatal, effect: "a malformed value or invalid UTF-8" + endsSender, remedy: haveSenderMend},
+	{in: inProperty, has: part.isUndecodableProperty, harm: harmMisread,
+		effect: "a key that is not a string, a malformed value or invalid UTF-8: selectors find no property of the message", remedy: haveSenderMend},
+	{in: inAnnotation, name: "x-opt-routing-type", types: ^(numberTypes | 1<<wire.Null), harm: harmRejected, effect: rejectedIfFirst},
+	{in: inAnnotation, name: AnnotationDestination, types: ^(numberTypes | 1<<wire.Null), harm: harmRejected, effect: rejectedIfFirst},
+}
+
+var classicFaults = [...]fault{ // see check_broker_classic.go
+	{in: inCopied, types: 1<<wire.Timestamp | 1<<wire.UUID | 1<<wire.Array | 1<<wire.Described, harm: harmUnread,
+		effect: "a timestamp, uuid, array or described value" + storedUnread, remedy: sendAsText},
+	{in: inProperty | inAnnotation, has: part.misfitsName, harm: harmUnread,
+		effect: "a value that does not suit this name" + storedUnread, remedy: "remove it, or give it a value that the broker expects"},
+	{in: inEntries, has: part.hasUnreadKey, harm: harmUnread, effect: "a key that is empty or of the wrong type" + storedUnread, remedy: "remove it, or give it another key"},
+	{in: inField, has: func(p part) bool { return p.hasWrongType() || p.isWrongID() }, harm: harmUnread, effect: "a field of the wrong type" + storedUnread, remedy: haveSenderMend},
+	{in: inField, types: 1 << wire.String, has: part.isBadAddress, harm: harmUnread, effect: "an address with an empty name or invalid options" + storedUnread, remedy: "name a destination, or leave it out"},
+	{in: anywhere, types: undecodedTypes, has: part.isUndecodable, harm: harmUnread, effect: "a malformed value or invalid UTF-8" + storedUnread, remedy: haveSenderMend},
+	{in: inBody, types: nestingTypes, has: part.endsInZeroWidthArray, harm: harmUnread, effect: "a last array whose elements have no bytes" + storedUnread, remedy: "send a list"},
+
+	{in: inCopied, types: 1<<wire.List | 1<<wire.Map, has: part.holdsForeignValue, harm: harmFatal,
+		effect: "a list or map with more than signed numbers, booleans, strings, lists and maps with string keys" + endsSender, remedy: sendAsText},
+	{in: inCopied, has: part.hasLongName, harm: harmFatal, effect: "a name of 64 KiB" + endsSender, remedy: "shorten it"},
+	{in: inField | inProperty, types: textTypes, has: part.isLongField, harm: harmFatal,
+		effect: "a text of 64 KiB: the message is rejected, yet may be delivered, and holds up the next", remedy: "shorten it"},
+	{in: inProperty, name: "JMS_AMQP_MESSAGE_FORMAT", has: part.isNoLong, harm: harmFatal, effect: "not a long" + neverDelivered, remedy: renameProperty},
+	{in: inProperty, name: "JMS_AMQP_NATIVE", types: ^(textTypes | 1<<wire.Boolean | 1<<wire.Null), harm: harmFatal, effect: "not a boolean" + neverDelivered, remedy: renameProperty},
+	{in: inProperty, name: "JMS_AMQP_NATIVE", types: textTypes | 1<<wire.Boolean | 1<<wire.Null, has: part.isNotTrue, harm: harmMisread,
+		effect: "not true: the whole message is delivered as the body of another", remedy: renameProperty},
+	{in: inProperty, name: "JMSDeliveryMode", has: part.endsDurability, harm: harmMisread, effect: "overrides the header: the message is stored as non-persistent", remedy: renameProperty},
+	{in: inProperty, name: propertyScheduledDelay, has: part.shortensDelay, harm: harmEarly, effect: "overrides the annotation, whose longer delay is ignored", remedy: "remove the property"},
+	{in: inProperty, name: propertyJobID, types: ^(textTypes | 1<<wire.Null), harm: harmRejected, effect: "not a string: the message is rejected if the scheduler runs"},
+}
+
+var brokerJFaults = [...]fault{ // ApplicationProperties, MapConstructor, ValueHandler
+	{in: inProperty, types: nestingTypes, has: part.isNoEmptyArray, harm: harmFatal, effect: "a list, map, array or described value" + endsSender, remedy: sendAsText},
+	{in: inProperty, has: part.hasNullKey, harm: harmFatal, effect: "a key that is null" + endsSender, remedy: haveSenderMend},
+	{in: inField, has: part.hasWrongType, harm: harmFatal, effect: "a field of the wrong type" + endsSender, remedy: haveSenderMend},
+	{in: anywhere, types: nestingTypes | 1<<wire.None, has: part.isMalformed, harm: harmFatal, effect: "a malformed value or section" + endsSender, remedy: haveSenderMend},
+	{in: inKeys | inProperty | inAnnotation, has: part.repeatsKey, harm: harmFatal, effect: "a duplicate key" + endsSender, remedy: haveSenderMend},
+	{in: inKeys | inDeliveryAnnotation | inFooter, has: part.repeatsKey, harm: harmFatal, effect: "a duplicate key" + neverDelivered, remedy: haveSenderMend},
+	{in: anywhere, types: nestingTypes, has: part.exceedsBrokerJDepth, harm: harmMayBeFatal,
+		effect: "values nested 50 deep" + endsSender + " by default", remedy: "raise the context variable codec.maxNestedObjects"},
+	{in: anywhere, types: nestingTypes, has: part.holdsZeroWidthArray, harm: harmMayBeFatal,
+		effect: "an array whose elements have no bytes" + endsSender + " by default", remedy: "raise the context variable codec.maxZeroWidthArrayElements"},
+}
+
+var rabbitFaults = [...]fault{ // amqp10_framing, amqp10_binary_parser, mc_amqp, rabbit_amqp_session
+	{in: inAnnotations, has: part.hasReservedKey, harm: harmFatal, effect: "a key that does not start with x-" + endsSender, remedy: "start it with x-, or send it as a property"},
+	{in: inProperty | inAnnotations, types: 1 << wire.Described, has: part.hasForeignDescriptor, harm: harmFatal, effect: "a described value" + endsSender, remedy: sendAsText},
+	{in: inAnnotation, types: 1 << wire.Described, has: func(p part) bool { return !p.hasForeignDescriptor() }, harm: harmFatal,
+		effect: "a composite of AMQP itself" + endsConsumers, remedy: sendAsText},
+	{in: inField | inProperty | inAnnotations, types: nestingTypes, has: part.holdsCompactArray, harm: harmFatal,
+		effect: "an array of decimals, or of numbers, lists or maps in a short encoding" + endsSender, remedy: "send a list"},
+	{in: inField | inProperty | inAnnotations, types: nestingTypes, has: part.holdsZeroWidthArray, harm: harmMayBeFatal,
+		effect: "an array whose elements have no bytes" + endsSender + " (before 4.3)", remedy: "send a list"},
+	{in: inField | inProperty | inAnnotations, types: nestingTypes | 1<<wire.None, has: part.isMalformed, harm: harmFatal, effect: "a malformed value" + endsSender, remedy: haveSenderMend},
+	{in: inBody, types: 1 << wire.None, has: part.isMissingBody, harm: harmFatal, effect: "no section: ends the session (4.0) or the link (4.3)", remedy: "send a body, which may be empty"},
+	{in: inBody, types: 1 << wire.None, has: part.isMalformed, harm: harmMayBeFatal, effect: "malformed or mixed sections" + endsSender + " (in 4.3)", remedy: haveSenderMend},
+	{in: inAnnotation, name: "x-cc", types: ^typeSet(1 << wire.Null), has: part.isNoListOfStrings, harm: harmFatal, spares: (*Peer).ignoresCC,
+		effect: "not a list of strings" + endsSender + " (from 4.1)", remedy: "send a []any of strings"},
+	{in: inAnnotation, name: "x-basic-expiration", types: 1 << wire.String, has: part.isBadExpiration, harm: harmFatal,
+		effect: "not a number of milliseconds" + endsSender, remedy: "remove it, and set a time to live"},
+	{in: inAnnotation, name: "x-basic-priority", has: part.isBadPriority, harm: harmFatal, effect: "not from 0 to 255" + endsConsumers, remedy: "remove it, and set a priority"},
+	{in: inAnnotation, types: 1 << wire.Null, has: part.isPassedOn, harm: harmFatal, effect: "null" + endsConsumers, remedy: "leave it out"},
+	{in: inAnnotation, types: floatTypes | nestingTypes, has: part.holdsNoErlangNumber, harm: harmMayBeFatal,
+		effect: "a decimal, NaN or infinity" + endsConsumers + " (in 4.0)", remedy: sendAsText},
+	{in: inField, has: func(p part) bool { return p.field == FieldUserID && p.hasWrongType() }, harm: harmFatal, effect: "not a binary" + endsSender, remedy: haveSenderMend},
+}

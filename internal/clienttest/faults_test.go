@@ -1,0 +1,213 @@
+package clienttest
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/require"
+)
+
+// Products as they name themselves.
+const (
+	namedArtemis = "apache-activemq-artemis"
+	namedClassic = "ActiveMQ"
+	namedBrokerJ = "Apache Qpid Broker-J Core"
+	namedRabbit  = "RabbitMQ"
+)
+
+const faultWarning = "the broker may mistreat a message"
+
+func withProperty(name string, v any) *amqpjms.Message {
+	m := amqpjms.NewText(privateBody)
+	m.Properties = []amqpjms.Entry{{Name: name, Value: amqpjms.ValueOf(name, v)}}
+	return m
+}
+
+func withAnnotation(name string, v any) *amqpjms.Message {
+	m := amqpjms.NewText(privateBody)
+	m.Annotations = []amqpjms.Entry{{Name: name, Value: v}}
+	return m
+}
+
+// received returns a message as a consumer has got it from another broker.
+func received(p amqpjms.Producer, m *amqpjms.Message) amqpjms.View {
+	p.Peer = amqpjms.Artemis()
+	return viewOfBytes(must(amqpjms.Editor{}.Append(nil, must(p.Stamp(time.Now(), amqpjms.NewID())), m)), time.Now())
+}
+
+func viewOfBytes(encoded []byte, at time.Time) amqpjms.View {
+	var raw amqpjms.RawMessage
+	return amqpjms.Consumer{}.ViewRaw(must(&raw, raw.Parse(encoded)), at)
+}
+
+func TestClientRefusesWhatBrokerCannotTake(t *testing.T) {
+	type row struct {
+		product string
+		m       *amqpjms.Message
+		delay   time.Duration
+		want    string
+	}
+	withRigs(t, map[string]row{
+		"timestamp and delay":  {namedClassic, withProperty("when", time.Unix(1, 0)), time.Hour, `property "when": at ActiveMQ Classic, a timestamp`},
+		"annotation and delay": {namedClassic, withAnnotation("x-opt-enqueued-time", time.Unix(1, 0)), time.Hour, `annotation "x-opt-enqueued-time"`},
+		"name and delay":       {namedClassic, withProperty("JMSXDeliveryCount", "two"), time.Hour, `property "JMSXDeliveryCount"`},
+		"list of symbols":      {namedClassic, withProperty("p", []any{amqp.Symbol("s")}), 0, `property "p"`},
+		"list":                 {namedBrokerJ, withProperty("p", []any{"s"}), 0, `property "p": at Qpid Broker-J, a list`},
+		"reserved key":         {namedRabbit, withAnnotation("kafka_key", "k"), 0, "start it with x-"},
+	}, func(t *testing.T, g *rig, row row) {
+		g.announce(row.product, "4.2.5")
+		g.options.AssumeScheduler = true
+		g.dial()
+		p, ctx := toQueue("q"), t.Context()
+		p.DeliveryDelay = row.delay
+		ways := map[string]error{"Forward": g.Forward(ctx, p.Destination, received(p, row.m))}
+		_, ways["Send"] = g.Send(ctx, p, row.m)
+		_, ways["SendAll"] = g.SendAll(ctx, p, []*amqpjms.Message{row.m})
+		if row.product != namedRabbit {
+			_, ways["Request"] = g.Request(ctx, p, row.m)
+			ways["Tx.Send"] = g.Transact(ctx, func(tx *amqpjms.Tx) error { _, err := tx.Send(p, row.m); return err })
+			ways["Tx.Forward"] = g.Transact(ctx, func(tx *amqpjms.Tx) error { return tx.Forward(p.Destination, received(p, row.m)) })
+		}
+		if row.delay == 0 {
+			ways["Reply"] = g.Reply(ctx, received(p, &amqpjms.Message{ReplyTo: p.Destination}), row.m)
+		}
+		for way, err := range ways {
+			require.ErrorIs(t, err, amqpjms.ErrNotSent, way)
+			require.ErrorContains(t, err, row.want, way)
+			require.Equal(t, row.delay > 0, errors.Is(err, amqpjms.ErrUnsupported), "%s: %v", way, err)
+		}
+		require.Zero(t, g.frames("transfer", ""))
+	})
+}
+
+func TestClientRefusesCCOnlyWhereItIsRead(t *testing.T) {
+	withRigs(t, map[string]string{"4.0": "4.0.5", "4.2": "4.2.5"}, func(t *testing.T, g *rig, version string) {
+		g.announce(namedRabbit, version)
+		g.dial()
+		news := amqpjms.Producer{Destination: amqpjms.Topic.Named("news")}
+		must(g.Send(t.Context(), news, withAnnotation("x-cc", []any{"a"})))
+		for _, cc := range []any{"a", []string{"a"}} {
+			if _, err := g.Send(t.Context(), news, withAnnotation("x-cc", cc)); version == "4.0.5" {
+				require.NoError(t, err)
+			} else {
+				requireFate(t, err, amqpjms.ErrNotSent)
+				require.ErrorContains(t, err, `annotation "x-cc"`)
+			}
+		}
+		require.NotContains(t, g.logs.String(), faultWarning)
+	})
+}
+
+func TestClientWarnsOnceOfFault(t *testing.T) {
+	type row struct {
+		product string
+		peer    amqpjms.Peer
+		m       *amqpjms.Message
+	}
+	both := withProperty("when", time.Unix(1, 0))
+	both.Annotations = []amqpjms.Entry{{Name: "x-opt-list", Value: []any{amqp.Symbol("s")}}}
+	withRigs(t, map[string]row{
+		"no delay":                  {product: namedClassic, m: withProperty("when", time.Unix(1, 0))},
+		"stored unread, so no harm": {product: namedClassic, m: both},
+		"a version serves it":       {product: namedRabbit, m: withProperty("p", amqpjms.RawValue("\xe0\x02\x02\x41"))},
+		"product is not detected":   {peer: amqpjms.BrokerJ(), m: withProperty("p", []any{"s"})},
+	}, func(t *testing.T, g *rig, row row) {
+		g.announce(row.product, "4.2.5")
+		g.options.Peer = row.peer
+		g.dial()
+		for range 3 {
+			must(g.Send(t.Context(), toQueue("q"), row.m))
+			require.NoError(t, g.Forward(t.Context(), amqpjms.Queue.Named("q"), received(toQueue("q"), row.m)))
+		}
+		require.Equal(t, 6, g.frames("transfer", ""))
+		require.Equal(t, 1, strings.Count(g.logs.String(), faultWarning), g.logs.String())
+	})
+}
+
+func TestClientRefusesUnreadMessageOnlyUntilItIsDue(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Product, g.options.AssumeScheduler = namedClassic, true
+		g.dial()
+		p, m := toQueue("q"), withProperty("when", time.Unix(1, 0))
+		p.DeliveryDelay = time.Minute
+		delayed := received(p, m)
+		m.Properties = append(m.Properties, amqpjms.Entry{Name: "AMQ_SCHEDULED_DELAY", Value: int64(60_000)})
+		scheduled := received(toQueue("q"), m)
+		for _, v := range []amqpjms.View{delayed, scheduled} {
+			require.ErrorIs(t, g.Forward(t.Context(), p.Destination, v), amqpjms.ErrUnsupported)
+		}
+		time.Sleep(time.Minute)
+		for _, v := range []amqpjms.View{delayed, scheduled} {
+			require.NoError(t, g.Forward(t.Context(), p.Destination, v))
+		}
+		m.Properties[1] = amqpjms.Entry{Name: "AMQ_SCHEDULED_CRON", Value: "0 * * * *"}
+		_, err := g.Send(t.Context(), toQueue("q"), m)
+		require.ErrorIs(t, err, amqpjms.ErrUnsupported)
+	})
+}
+
+func TestClientWrapsDeadLetterThatBrokerCannotTake(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Product = namedBrokerJ
+		g.dial()
+		encoded := received(toQueue("q"), withProperty("p", []any{"s"})).Encoded()
+		g.broker.Publish("q", encoded)
+		options := &amqpjms.ConsumeOptions{Attempts: 1, DeadLetter: amqpjms.Queue.Named("dead")}
+		require.NoError(t, <-g.consume(fromQueue("q"), options, func(context.Context, amqpjms.View) error { return io.EOF }))
+		require.Empty(t, g.stored("q"))
+		dead := g.stored("dead")[0]
+		require.Equal(t, encoded, dead.GetData())
+		require.Equal(t, map[string]any{"DeadLetterReason": "EOF", "DeadLetterSource": "q"}, dead.ApplicationProperties)
+	})
+}
+
+func TestClientForwardDeductsTimeSinceReceipt(t *testing.T) {
+	type row struct {
+		ttl, kept, want time.Duration
+		unknown         bool // the time of receipt
+	}
+	withRigs(t, map[string]row{
+		"some is left":       {ttl: 2 * time.Second, kept: 1500 * time.Millisecond, want: 500 * time.Millisecond},
+		"none is left":       {ttl: 2 * time.Second, kept: time.Hour, want: time.Millisecond},
+		"no ttl":             {kept: time.Hour},
+		"no time of receipt": {ttl: 2 * time.Second, kept: time.Hour, want: 2 * time.Second, unknown: true},
+	}, func(t *testing.T, g *rig, row row) {
+		g.dial()
+		m, at, to := &amqp.Message{Header: &amqp.MessageHeader{Durable: true, Priority: 7, TTL: row.ttl}, Value: "1"}, time.Now(), amqpjms.Queue.Named("q")
+		if row.unknown {
+			at = time.Time{}
+		}
+		time.Sleep(row.kept)
+		for _, v := range []amqpjms.View{viewOfBytes(must(m.MarshalBinary()), at), amqpjms.Consumer{}.View(m, at)} {
+			require.NoError(t, g.Forward(t.Context(), to, v))
+			require.NoError(t, g.Transact(t.Context(), func(tx *amqpjms.Tx) error { return tx.Forward(to, v) }))
+		}
+		require.Len(t, g.stored("q"), 4)
+		for _, forwarded := range g.stored("q") {
+			require.Equal(t, &amqp.MessageHeader{Durable: true, Priority: 7, TTL: row.want}, forwarded.Header)
+		}
+	})
+}
+
+func TestClientForwardNamesWayPastRelativeDelay(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		to := amqpjms.Queue.Named("q")
+		v := viewAsReceived(&amqp.Message{Value: "1", Annotations: amqp.Annotations{amqpjms.AnnotationDeliveryDelay: int64(5000)}})
+		err := g.Forward(t.Context(), to, v)
+		requireFate(t, err, amqpjms.ErrNotSent)
+		require.ErrorContains(t, err, "if the delay is over, remove x-opt-delivery-delay with a Change")
+
+		var raw amqpjms.RawMessage
+		require.NoError(t, raw.Parse(v.Encoded()))
+		change := amqpjms.Change{Annotations: []amqpjms.Entry{{Name: amqpjms.AnnotationDeliveryDelay}}}
+		require.NoError(t, g.Forward(t.Context(), to, viewOfBytes(must(change.AppendTo(nil, &raw)), time.Now())))
+		require.Equal(t, "1", g.stored("q")[0].Value)
+	})
+}
