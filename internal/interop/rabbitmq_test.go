@@ -17,9 +17,13 @@ import (
 	"github.com/amqpjms/amqpjms"
 )
 
-// TestRabbitMQ runs the features on two versions of RabbitMQ, from Debian packages. See README.md.
+// TestRabbitMQ runs the features and the census on two versions of RabbitMQ, from Debian packages. See README.md.
 func TestRabbitMQ(t *testing.T) {
-	onEach(t, rabbitMQ("4.0", "trixie"), rabbitMQ("4.3", "sid"))
+	versions := []broker{rabbitMQ("4.0", "trixie"), rabbitMQ("4.3", "sid")}
+	for _, b := range versions {
+		t.Run("census-"+b.name, func(t *testing.T) { takeCensus(t, b) })
+	}
+	onEach(t, versions...)
 }
 
 const rabbit = "RabbitMQ"

@@ -15,7 +15,7 @@ import (
 )
 
 // startLimit is how long a broker may take to start on a busy machine.
-const startLimit = 3 * time.Minute
+const startLimit = 5 * time.Minute
 
 // quorumQueueSaved is ample time for RabbitMQ to write the name of a new quorum queue to disk.
 const quorumQueueSaved = 3 * time.Second
