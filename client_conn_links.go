@@ -53,7 +53,7 @@ func (k *connection) receive(ctx context.Context, use throttle.Use, from Consume
 	k.spawn(&k.tasks, func() {
 		defer close(left)
 		defer claim.Free()
-		if from.Shared && !from.Durable && k.mayHave((*Peer).deletesSubscriptionsLate) {
+		if from.Shared && !from.Durable && k.has((*Peer).deletesSubscriptionsLate) {
 			defer k.oldSubscriptions.Enter(wanted, leaveLimit)()
 			defer k.awaitCleanup() // before leave returns, as another Client may be next
 		}

@@ -14,8 +14,8 @@ import (
 //   - peer alone can make a success of a failure, as when a release means a topic without subscribers.
 //     Detection never takes an error away from a user who has chosen a Peer.
 //   - detected decides what the broker will make of a message's content, such as whether it serves a delay.
-//   - Either is enough for any other habit of a product: one that the Client works around, that explains an
-//     error, or that makes an outcome unknown. See mayHave.
+//   - The habits that the Client works around are those of peer, or of detected if peer has no Product. See has.
+//   - Either is enough for a habit that makes an outcome unknown, or refuses or explains a call. See mayHave.
 type counterpart struct {
 	peer     Peer // ClientOptions.Peer if that is set, and otherwise what was detected
 	detected Peer // what really answers; peer for an unknown product
@@ -29,6 +29,14 @@ func newCounterpart(chosen, detected Peer, named bool) counterpart {
 		c.detected, c.mayRoute = c.peer, named || !c.peer.hasProduct()
 	}
 	return c
+}
+
+// has reports whether the Client is to work around a habit.
+func (c *counterpart) has(habit func(*Peer) bool) bool {
+	if c.peer.hasProduct() {
+		return habit(&c.peer)
+	}
+	return habit(&c.detected)
 }
 
 // mayHave reports whether the chosen or the detected product has a habit.

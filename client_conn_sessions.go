@@ -47,7 +47,7 @@ func (p *sessionPool) withSession(ctx context.Context, use func(*amqp.Session)) 
 // runSession calls use with a new session, and waits for its end. The caller ends wanted as soon as it
 // finds that the session has failed.
 func (p *sessionPool) runSession(wanted context.Context, use func(*amqp.Session)) error {
-	if p.conn.mayHave((*Peer).forgetsSessionsLate) {
+	if p.conn.has((*Peer).forgetsSessionsLate) {
 		defer p.oldSessions.Enter(wanted, leaveLimit)()
 	}
 	session, err := p.begin(wanted)
@@ -98,7 +98,7 @@ func (p *sessionPool) begin(ctx context.Context) (*amqp.Session, error) {
 func (p *sessionPool) end(session *amqp.Session) {
 	answered := p.conn.expectAnswer("end")
 	err := session.Close(context.Background()) // an error means that it had ended
-	if answered(); err != nil && p.conn.mayHave((*Peer).forgetsSessionsLate) {
+	if answered(); err != nil && p.conn.has((*Peer).forgetsSessionsLate) {
 		p.conn.awaitCleanup()
 	}
 	<-p.sessions

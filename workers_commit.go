@@ -63,12 +63,13 @@ func (r *workRun) awaitCommit(j *job) *job {
 	return r.proceed()
 }
 
-// commitAll commits until no job waits for that.
+// commitAll commits until no job waits for that. It starts with the job that has started it, so that what
+// shares a transaction does not depend on when the goroutine gets to run.
 func (r *workRun) commitAll() {
 	r.mu.Lock()
 	defer r.unlock()
-	for len(r.toCommit) > 0 {
-		leftOut := r.commitNext()
+	for n := 1; n > 0; n = len(r.toCommit) {
+		leftOut := r.commitFirst(r.toCommit[:n])
 		var again []*job
 		for i, j := range r.toCommit[:len(leftOut)] {
 			if err := cmp.Or(r.commitErr, leftOut[i]); err == errCrowdedOut {
@@ -82,13 +83,13 @@ func (r *workRun) commitAll() {
 	}
 }
 
-// commitNext runs one transaction, and ends the run if that fails. r.mu is held, except during the transaction.
-func (r *workRun) commitNext() (leftOut []error) {
+// commitFirst runs one transaction, and ends the run if that fails. r.mu is held, except during the transaction.
+func (r *workRun) commitFirst(jobs []*job) (leftOut []error) {
 	if r.commitErr != nil {
-		return make([]error, len(r.toCommit))
+		return make([]error, len(jobs))
 	}
-	works := make([]*work, len(r.toCommit))
-	for i, j := range r.toCommit {
+	works := make([]*work, len(jobs))
+	for i, j := range jobs {
 		works[i] = j.part[0]
 	}
 	r.unlock()

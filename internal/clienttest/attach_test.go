@@ -222,7 +222,7 @@ func TestClientLetsArtemisDeleteVolatileSubscription(t *testing.T) {
 		"durable":        {peer: amqpjms.Artemis(), durable: true},
 		"another broker": {peer: amqpjms.BrokerJ()},
 	}, func(t *testing.T, g *rig, row row) {
-		g.broker.Product, g.options.Peer = "", row.peer // so that no Artemis is detected
+		g.options.Peer = row.peer
 		g.dial()
 		from := newsSubscriber()
 		from.Durable, from.Shared = row.durable, true

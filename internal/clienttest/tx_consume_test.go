@@ -107,10 +107,7 @@ func TestConsumeTxBlamesTheMessageThatEndsALink(t *testing.T) {
 		}
 		g.dialFar()
 		g.publish("q", "1", "2", "slow", "fatal")
-		require.NoError(t, <-g.consumeTx(deadAfter(1), func(ctx context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
-			time.Sleep(time.Microsecond) // so that the first commit takes only "1", and the second all others
-			return relay(ctx, tx, v)
-		}))
+		require.NoError(t, <-g.consumeTx(deadAfter(1), relay))
 		require.Equal(t, []string{"fatal"}, g.queued("dead"))
 		require.Equal(t, []string{"1", "2", "slow"}, g.queued("out"))
 		require.Len(t, g.calls(), 4)
