@@ -21,7 +21,7 @@ import (
 //
 //  1. Tx.mu guards the messages of a transaction. It is the only one that can be held while waiting for the
 //     network, as checking a delay may test the broker's scheduler.
-//  2. workRun.mu guards a run, and its commitQueue.
+//  2. workRun.mu guards a run.
 //  3. senderCache.mu guards the senders of a connection.
 //  4. No lock is taken while one of these is held: Client.mu, transport.Conn.mu, and those of monitor,
 //     lifetime, sendMemory, exchangeSet, streamPosition, commitHistory, routeTable, and package throttle.

@@ -57,6 +57,7 @@ func (r *workRun) awaitCommit(j *job) *job {
 	defer r.unlock()
 	r.measure(j.part, r.vacate(j))
 	r.move(stateCommitting, j.part...)
+	r.holdUpIfLagging(j)
 	if r.toCommit = append(r.toCommit, j); len(r.toCommit) == 1 {
 		r.spawn(r.commitAll)
 	}
@@ -107,11 +108,12 @@ func (r *workRun) committed(j *job, err error) {
 	if err != nil {
 		w := j.part[0]
 		w.decision, w.outputs, w.uncommitted = tryAgain(), nil, err
+		r.endHoldUp(j)
 		r.resume(j)
 		return
 	}
-	r.queue.remove(j, 1)
 	r.settled(j.part, nil)
+	r.dismiss(j)
 }
 
 // acceptInputs accepts messages in a transaction. After an error, that must not be committed.

@@ -75,24 +75,24 @@ func (r *workRun) giveBack(j *job) *job {
 	r.mu.Lock()
 	defer r.unlock()
 	r.vacate(j)
-	if place == nil {
-		r.queue.remove(j, 1)
-	}
 	r.settled(returning, err)
+	if place == nil {
+		r.dismiss(j)
+	}
 	return r.proceed()
 }
 
 // giveBackAlone is giveBack for a message that has left the queue to be paced. It needs no handler. r.mu
 // is held.
-func (r *workRun) giveBackAlone(w *work) {
-	r.expect(w, nil)
-	r.move(stateHandling, w)
+func (r *workRun) giveBackAlone(j *job) {
+	r.expect(j.part[0], nil)
+	r.move(stateHandling, j.part...)
 	r.spawn(func() {
-		returning := []*work{w}
-		err := r.settle(r.working, returning)
+		err := r.settle(r.working, j.part)
 		r.mu.Lock()
 		defer r.unlock()
-		r.settled(returning, err)
+		r.settled(j.part, err)
+		r.dismiss(j)
 		r.start()
 	})
 }

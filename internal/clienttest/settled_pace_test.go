@@ -109,3 +109,40 @@ func TestSettledTellsAnExpiredMessageFromOneThatIsGivenUp(t *testing.T) {
 		require.NotErrorIs(t, <-errs, amqpjms.ErrExpired)
 	})
 }
+
+func TestCleanStopLeavesTimeForASlowSettledOfOneGroup(t *testing.T) {
+	withTxRigs(t, kindsOfConsume(), func(t *testing.T, g *rig, consume consumeCall) {
+		g.dial()
+		g.publish("q", numbered("a/", 200)...)
+		o := &amqpjms.ConsumeOptions{Handlers: 16, Grace: 2 * time.Second, Settled: func(amqpjms.View, error) { time.Sleep(200 * time.Millisecond) }}
+		assert.NoError(t, consume(g.within(10*time.Second), g, o, asTextSays))
+		time.Sleep(time.Minute)
+	})
+}
+
+func TestBlockedSettledOfOneGroupLeavesTheOthersRunning(t *testing.T) {
+	calls := kindsOfConsume()
+	calls["full batches"] = func(ctx context.Context, g *rig, o *amqpjms.ConsumeOptions, _ func(context.Context, amqpjms.View) error) error {
+		return g.ConsumeBatches(ctx, fromQueue("q"), o, func(context.Context, []amqpjms.View) error { return nil })
+	}
+	withTxRigs(t, calls, func(t *testing.T, g *rig, consume consumeCall) {
+		g.dial()
+		var others atomic.Int64
+		release := make(chan struct{})
+		o := &amqpjms.ConsumeOptions{Handlers: 4, Held: 500, Limit: 300, Settled: func(v amqpjms.View, _ error) {
+			if textIn(v)[0] == 'a' {
+				<-release
+			} else {
+				others.Add(1)
+			}
+		}}
+		ended := inBackground(func() error { return consume(g.within(time.Hour), g, o, asTextSays) })
+		for _, group := range []string{"b/", "a/", "c/"} { // the quick calls for b let the handlers run ahead
+			g.publish("q", numbered(group, 100)...)
+			time.Sleep(time.Minute)
+		}
+		assert.EqualValues(t, 200, others.Load())
+		close(release)
+		require.NoError(t, <-ended)
+	})
+}

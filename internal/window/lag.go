@@ -22,5 +22,5 @@ func (l *Lag) Called(took time.Duration) {
 // Took returns the average time of a call, or 0 before the first.
 func (l *Lag) Took() time.Duration { return l.took }
 
-// Excess returns how many of the calls that are due must each take the place of a handler.
-func (l *Lag) Excess(due int) int { return max(due-l.allowed, 0) }
+// Exceeded reports whether more calls are due than handlers may run ahead of.
+func (l *Lag) Exceeded(due int) bool { return due > l.allowed }

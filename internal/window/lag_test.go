@@ -8,7 +8,7 @@ import (
 )
 
 func TestLag(t *testing.T) {
-	const most, due = 32, 100
+	const most = 32
 	for _, row := range []struct {
 		name        string
 		grace, took time.Duration
@@ -25,7 +25,7 @@ func TestLag(t *testing.T) {
 		for range row.calls {
 			l.Called(row.took)
 		}
-		require.Equal(t, due-row.want, l.Excess(due), row.name)
-		require.Zero(t, l.Excess(row.want), row.name)
+		require.True(t, l.Exceeded(row.want+1), row.name)
+		require.False(t, l.Exceeded(row.want), row.name)
 	}
 }
