@@ -336,7 +336,7 @@ func (m *RawMessage) appendRedirected(dst []byte, c Change, peer Peer, to Destin
 	if peer.failsOnNullAnnotation() {
 		c.Annotations = append(c.Annotations, m.nullAnnotations()...)
 	}
-	c.Annotations = append(c.Annotations, Entry{AnnotationDestination, to.Kind.Annotation()}, Entry{Name: annotationToType})
+	c.Annotations = append(c.Annotations, Entry{AnnotationDestination, to.Kind.Annotation()}, Entry{Name: annotationToType}, Entry{Name: annotationStreamOffset})
 	c.Annotations, c.ApplicationProperties = m.appendOutdated(c.Annotations, c.ApplicationProperties, h)
 	redirected := *m
 	redirected.Properties = propertiesSection(fields[:])

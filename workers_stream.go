@@ -2,9 +2,6 @@ package amqpjms
 
 import "sync"
 
-// annotationStreamOffset is the offset of a message in a stream of RabbitMQ.
-const annotationStreamOffset = "x-stream-offset"
-
 // A streamPosition remembers, for one call of Consume, where to go on in a stream of RabbitMQ. The broker
 // does not: it redelivers nothing, and starts each link at the end. A source counts as a stream once a
 // message has had an offset. If that was only a copy from a stream, the queue ignores the filter.
