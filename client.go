@@ -108,11 +108,7 @@ var errClientClosed = fmt.Errorf("amqpjms: the Client is closed: %w", net.ErrClo
 // Dial fails if no URL answers or the credentials are wrong. While the client id is in use it tries
 // again, until ctx ends. After Dial has returned, ctx has no effect: call [Client.Close].
 func Dial(ctx context.Context, url string, o *ClientOptions) (*Client, error) {
-	return dial(ctx, url, o, amqp.NewConn)
-}
-
-func dial(ctx context.Context, url string, o *ClientOptions, newConn connFactory) (*Client, error) {
-	c := &Client{dialer: dialer{newConn: newConn}, replaced: make(chan struct{}), subscriptions: map[subscriptionKey]*subscription{}}
+	c := &Client{replaced: make(chan struct{}), subscriptions: map[subscriptionKey]*subscription{}}
 	if err := c.dialer.configure(url, *cmp.Or(o, &ClientOptions{})); err != nil {
 		return nil, err
 	}

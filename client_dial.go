@@ -30,7 +30,6 @@ const errClientIDInUse = reason("the client id is in use")
 type dialer struct {
 	options      *ClientOptions // with their defaults
 	log          *slog.Logger
-	newConn      connFactory
 	warnedOfUnit sync.Once // see warnOfUnit
 
 	endpoints  []endpoint.Endpoint // those of the URLs, and then the backups that a broker has named

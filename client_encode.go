@@ -7,8 +7,19 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
+
+// sendChecks is what a connection remembers for checking its messages, above all their delays.
+type sendChecks struct {
+	probes    bool // delays need a test of the scheduler
+	scheduler lazy[bool]
+
+	warnedOfForm, warnedOfTopic sync.Once  // see warnOfDelay
+	warnedOfFaults              sync.Map   // a set of *fault; see checkFaults
+	warnedOfUnit                *sync.Once // for all connections of the Client
+}
 
 // An encoder checks a message for a connection, and appends it to dst.
 type encoder func(k *connection, dst []byte) ([]byte, error)
