@@ -2,6 +2,7 @@ package clienttest
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -94,5 +95,14 @@ func TestClientEscapesBrokersTextInDeadLetter(t *testing.T) {
 			return &amqp.Error{Description: brokersText}
 		}))
 		require.Contains(t, g.stored("dead")[0].ApplicationProperties["DeadLetterReason"], brokersTextEscaped)
+	})
+}
+
+func TestErrorOfConsumeCutsALongName(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		err := <-g.consume(fromQueue(strings.Repeat("x", 70_000)), nil, nil)
+		require.ErrorContains(t, err, "xxx")
+		require.Less(t, len(err.Error()), 1000)
 	})
 }
