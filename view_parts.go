@@ -35,7 +35,7 @@ func (v View) Parts() (s Stamp, m Message, err error) {
 		err = p.take(v, &s, &m)
 	}
 	if err == nil {
-		err = p.setTimes(&s, from.received)
+		err = withDelayAdvice(p.setTimes(&s, from.received))
 	}
 	if err != nil {
 		return Stamp{}, Message{}, err
