@@ -148,9 +148,12 @@ func (c *completion) checkLife(s *Stamp) error {
 // readDelays finds the delays that are not yet due. The peer must serve one of them.
 func (c *completion) readDelays(p *Producer) error {
 	serves := func(f DelayForm) bool { return f == p.Peer.Delay || p.Peer.servesForm(f) }
-	served := DelayUnset
+	served, created := DelayUnset, numberFromTime(c.fields.CreationTime)
+	if created.n <= 0 { // it means none, and counting from it would end every delay
+		created = number{}
+	}
 	for _, form := range delayOrder {
-		d := delays{form: form, time: numberFrom(c.delayValue(form)), created: numberFromTime(c.fields.CreationTime)}
+		d := delays{form: form, time: numberFrom(c.delayValue(form)), created: created}
 		if form == DelayProperty {
 			if !serves(form) && !p.Peer.hasTestedDelays() { // the property is the application's
 				continue
@@ -166,7 +169,8 @@ func (c *completion) readDelays(p *Producer) error {
 		case err != nil:
 			return err
 		case request.Time > c.now:
-			if c.delays = append(c.delays, request); served == DelayUnset && serves(form) {
+			wellTyped := (d.time.kind == numberTimestamp) == delayForms[form].timestamp
+			if c.delays = append(c.delays, request); served == DelayUnset && serves(form) && wellTyped {
 				served = form
 			}
 		case form == DelayProperty:
@@ -181,9 +185,13 @@ func (c *completion) readDelays(p *Producer) error {
 	switch {
 	case err != nil:
 	case served == DelayUnset:
-		err = ErrUnsupported.because("the peer would ignore it and deliver at once: use Producer.DeliveryDelay, or " + p.Peer.Delay.String())
+		want := " with an int64 of milliseconds"
+		if delayForms[p.Peer.Delay].timestamp {
+			want = " with a time.Time"
+		}
+		err = ErrUnsupported.because("the peer would ignore it and deliver at once: use Producer.DeliveryDelay, or " + p.Peer.Delay.String() + want)
 	default:
-		err = served.unfit(!p.NoTimestamp, "Producer.Peer", "Producer.NoTimestamp")
+		err = served.unfit(!p.NoTimestamp || c.fields.CreationTime != nil, "Producer.Peer", "Producer.NoTimestamp")
 	}
 	if err != nil {
 		return &ValueError{What: "delivery time", Value: strconv.FormatInt(first.Time, 10), Err: fmt.Errorf("requested by %v: %w", first.Form, err)}
