@@ -12,7 +12,9 @@ func (m *Message) checkSizes() error {
 	var annotations, properties, value sizeFloor
 	annotations.addEntries(m.Annotations)
 	properties.addEntries(m.Properties)
-	value.add(m.Body.Value, 0)
+	if _, isText := m.Body.Value.(string); !isText && m.Body.Value != nil { // the encoder checks a text in time
+		value.add(m.Body.Value, 0)
+	}
 	for _, sequence := range m.Body.Sequences {
 		var one sizeFloor
 		one.addList(sequence, 0)
@@ -111,12 +113,17 @@ func (s *sizeFloor) addRare(v reflect.Value, depth int) {
 			s.add(i.Value().Interface(), depth+1)
 		}
 	case reflect.Slice:
-		if element := v.Type().Elem(); element.Kind() <= reflect.Array { // of a fixed size
+		switch element := v.Type().Elem(); {
+		case element.Kind() <= reflect.Array: // of a fixed size
 			s.n += uint64(v.Len()) * uint64(element.Size())
-			return
-		}
-		for i := range v.Len() {
-			s.add(v.Index(i).Interface(), depth+1)
+		case element.Kind() == reflect.String, element.Kind() == reflect.Slice:
+			for i := range v.Len() {
+				s.n += uint64(v.Index(i).Len())
+			}
+		case element.Kind() == reflect.Map:
+			for i := range v.Len() {
+				s.addRare(v.Index(i), depth+1)
+			}
 		}
 	}
 }
@@ -124,6 +131,12 @@ func (s *sizeFloor) addRare(v reflect.Value, depth int) {
 // addEntries adds the values of properties or annotations.
 func (s *sizeFloor) addEntries(entries []Entry) {
 	for i := range entries {
-		s.add(entries[i].Value, 0)
+		switch v := entries[i].Value.(type) {
+		case bool, int32, int64: // every send gets here, so the usual types cost no call
+		case string:
+			s.n += uint64(len(v))
+		default:
+			s.add(v, 0)
+		}
 	}
 }

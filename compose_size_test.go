@@ -26,6 +26,8 @@ func longMessages(n int) map[string]*Message {
 		"map":         {Body: must(MapBody(named))},
 		"nested":      {Body: Body{Value: Described{uint64(1), []any{keyed}}}},
 		"array":       {Body: Body{Value: slices.Repeat([]amqp.Symbol{amqp.Symbol(text)}, n)}},
+		"binaries":    {Body: Body{Value: slices.Repeat([][]byte{data}, n)}},
+		"maps":        {Body: Body{Value: slices.Repeat([]map[any]any{{1: data}}, n)}},
 		"numbers":     {Body: Body{Value: slices.Repeat([]any{make([]int64, 1<<17)}, n)}},
 		"properties":  {Properties: entries},
 		"annotations": {Annotations: []Entry{{"x-opt-a", ValueOf("x-opt-a", list)}}},
@@ -89,4 +91,13 @@ func TestSizeOfCycleEnds(t *testing.T) {
 	cycle[0], cycle[1] = cycle, cycle
 	_, err := Editor{}.Append(nil, Stamp{}, &Message{Body: Body{Value: cycle}})
 	require.ErrorContains(t, err, "nested too deep")
+}
+
+func TestAppendOfArraysAllocatesNothing(t *testing.T) {
+	dst := make([]byte, 0, 1024)
+	for _, array := range []any{[]string{"a", "b"}, []amqp.Symbol{"a", "b"}, [][]byte{{1}, {2}}} {
+		m := NewText("text")
+		m.Annotations = []Entry{{"x-opt-a", array}}
+		require.Zero(t, testing.AllocsPerRun(10, func() { must(Editor{}.Append(dst, Stamp{}, m)) }), "%T", array)
+	}
 }
