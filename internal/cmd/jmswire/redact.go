@@ -38,22 +38,32 @@ var (
 	inSettings = redaction{regexp.MustCompile(`(?i)(` + secretWord + `\s*=).*`), "${1}xxxxx"}
 
 	secretFlag = regexp.MustCompile(`(?i)^-[\w.-]*` + secretWord + `$`)
-	bareLogin  = regexp.MustCompile(`(?s)^[^:]*?(\w*:).*@`) // USER:PASSWORD@HOST without a scheme
+	// bareLogin matches USER:PASSWORD@HOST without a scheme, and secretKey a setting of YAML or JSON. The
+	// group is the text before the secret.
+	bareLogin = regexp.MustCompile(`(?s)^[^:]*?((?:\w+|[[:graph:]])?:).*@`)
+	secretKey = regexp.MustCompile(`(?i)(` + secretWord + `)['"]?\s*:`)
 
 	// notSelector matches one word, a login, and a setting whose name is that of a flag, a property or a variable.
-	notSelector = regexp.MustCompile(`^\S*$|^\s*(?:export\s|\w*[.-][\w.-]*\s*=|[A-Z\d]+_[A-Z\d_]+=|[\w.@-]*:)`)
+	notSelector = regexp.MustCompile(`^\S*$|^\s*(?:export\s|\w*[.-][\w.-]*\s*=|[A-Z\d]+_[A-Z\d_]+=|[\w.@-]*:|\{)`)
 )
 
-// newRedactor returns a redactor for the errors of a command line. It looks for USER:PASSWORD@ only with a
-// user from there, as brokers' errors have colons and @ too.
+// newRedactor returns a redactor for the errors of a command line. It looks for a secret after a colon only with a
+// user or key from there, as brokers' errors have colons and @ too.
 func newRedactor(w io.Writer, args []string) redactor {
-	var logins []redaction
+	var afterColon []redaction
+	hide := func(kept, rest string) {
+		afterColon = append(afterColon, redaction{regexp.MustCompile(`(` + kept + `)` + rest), "${1}xxxxx"})
+	}
 	for _, arg := range args {
-		if m := bareLogin.FindStringSubmatch(arg); m != nil && !strings.Contains(arg, "://") {
-			logins = append(logins, redaction{regexp.MustCompile(`(` + m[1] + `)[^ \n].*`), "${1}xxxxx"})
+		beforeURL, _, _ := strings.Cut(arg, "://")
+		if m := bareLogin.FindStringSubmatch(beforeURL); m != nil {
+			hide(regexp.QuoteMeta(m[1]), `[^ \n].*`)
+		}
+		if m := secretKey.FindStringSubmatch(beforeURL); m != nil {
+			hide(m[1]+`\\?['"]?\s*:`, `.*`)
 		}
 	}
-	return redactor{w, slices.Concat(logins, inURLs, []redaction{inSettings})}
+	return redactor{w, slices.Concat(afterColon, inURLs, []redaction{inSettings})}
 }
 
 func (r redactor) Write(b []byte) (int, error) {

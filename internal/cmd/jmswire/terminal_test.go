@@ -50,7 +50,8 @@ func TestMisplacedSettingIsNotPrinted(t *testing.T) {
 			"--password=hunter2", "-password=my hunter2", "JMSWIRE_PASSWORD=hunter2+", "JMSWIRE_PASSWORD='my hunter2", "export DB_PASSWORD=hunter2",
 			"spring.activemq.password=hunter2", "spring.activemq.password = hunter2", "pwd=hunter2+", "--token=hunter2",
 			"u:hunter2@host", ":hunter2@host:5672", "me@corp:my hunter2@host", "u:/a@hunter2@host", "u:hunter2&password=a@host",
-			"u:" + strings.Repeat("hunter2", 30) + "@host",
+			"u:" + strings.Repeat("hunter2", 30) + "@host", "u:hunter2@a,amqp://b", "me$:hunter2@host", "j\u00f6\u00df:hunter2@host",
+			"spring.activemq.password: hunter2", `{"user": "u", "password": "hunter2"}`,
 		} {
 			words := strings.Fields(args)
 			words[slices.Index(words, "%")] = setting
@@ -61,4 +62,13 @@ func TestMisplacedSettingIsNotPrinted(t *testing.T) {
 	}
 	_, _, errs := jmswire("", "inspect", "-", "--password", "hunter2")
 	require.NotContains(t, errs, "hunter2")
+}
+
+func TestTextWithAnAddressHidesNoError(t *testing.T) {
+	const failure = "jmswire: connect to broker:5672: amqp:unauthorized-access\n"
+	for _, text := range []string{`{"email":"ann@example.com"}`, `{"n":5,"email":"ann@example.com"}`, "<to>:ann@example.com"} {
+		var shown strings.Builder
+		fmt.Fprint(newRedactor(&shown, []string{"send", "amqp://broker", "orders", text}), failure)
+		require.Equal(t, failure, shown.String(), text)
+	}
 }
