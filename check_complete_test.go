@@ -161,6 +161,39 @@ func TestCompleteKeepsPendingDelay(t *testing.T) {
 	}
 }
 
+func TestCompleteRefusesWhatWouldComeEarly(t *testing.T) {
+	type entries = map[string]any
+	inAnHour := amqp.Annotations{AnnotationDeliveryTime: int64(sent + 3_600_000)}
+	for _, c := range []struct {
+		name        string
+		p           Producer
+		annotations amqp.Annotations
+		properties  entries
+		refused     string // the part that the error names
+	}{
+		{"unread", Producer{Peer: ActiveMQ()}, inAnHour, entries{"when": sentAt()}, "when"},
+		{"unread, with the Producer's delay", Producer{Peer: ActiveMQ(), DeliveryDelay: time.Hour}, nil, entries{"id": amqp.UUID{}}, "id"},
+		{"unread, with a schedule", Producer{Peer: ActiveMQ()}, nil, entries{"when": sentAt(), "AMQ_SCHEDULED_CRON": "0 * * * *"}, "when"},
+		{"unread, without a delay", Producer{Peer: ActiveMQ()}, nil, entries{"when": sentAt()}, ""},
+		{"read", Producer{Peer: Artemis()}, inAnHour, entries{"when": sentAt()}, ""},
+		{"shortened", Producer{Peer: ActiveMQ()}, inAnHour, entries{propertyScheduledDelay: 5}, propertyScheduledDelay},
+		{"served schedule", Producer{Peer: ActiveMQ()}, nil, entries{"AMQ_SCHEDULED_CRON": "0 * * * *"}, ""},
+		{"ignored schedule", Producer{Peer: Artemis()}, nil, entries{propertyScheduledTime: sent + int64(1)}, propertyScheduledTime},
+		{"ignored annotation", Producer{Peer: RabbitMQ()}, amqp.Annotations{annotationCron: "0 * * * *"}, nil, annotationCron},
+		{"schedule that is over", Producer{Peer: Artemis()}, nil, entries{propertyScheduledTime: int64(sent)}, ""},
+		{"schedule beside a delay", Producer{Peer: Artemis()}, inAnHour, entries{propertyScheduledTime: sent + int64(1)}, ""},
+		{"unknown peer", Producer{}, nil, entries{"AMQ_SCHEDULED_CRON": "0 * * * *"}, ""},
+	} {
+		_, _, err := completed(t, c.p, &amqp.Message{Annotations: c.annotations, ApplicationProperties: c.properties, Data: [][]byte{{1}}})
+		if c.refused == "" {
+			assert.NoError(t, err, c.name)
+			continue
+		}
+		assert.ErrorIs(t, err, ErrUnsupported, c.name)
+		assert.ErrorContains(t, err, quote(c.refused), c.name)
+	}
+}
+
 func TestCompleteKeepsAddress(t *testing.T) {
 	for _, c := range []struct {
 		name         string

@@ -26,8 +26,8 @@ import (
 // type that go-amqp writes faithfully, such as int; [Check] tells what a broker would mistreat.
 //
 // The error, a *[ValueError], is for what Prepare refuses, a malformed id or delay, an address of another
-// destination than the Producer's, and a message that expires before it is due. For a delay that the Peer
-// would ignore, it matches [ErrUnsupported]. On error m does not change.
+// destination than the Producer's, and a message that expires before it is due. For a delay or schedule that
+// the Peer would ignore, even because of another part of m, it matches [ErrUnsupported]. On error m does not change.
 //
 // Complete never writes to maps and structs that m shares. A message that is completed again keeps its id
 // and expiry, so complete a shallow copy if the caller may send m again.
@@ -41,6 +41,9 @@ func (p Producer) Complete(m *amqp.Message, now time.Time) (Stamp, error) {
 		return Stamp{}, err
 	}
 	completed, err := c.apply(s)
+	if err == nil {
+		err = checkHeld(completed, &p.Peer, len(c.delays) > 0 || s.DeliveryDelay > 0, now)
+	}
 	if err != nil {
 		return Stamp{}, err
 	}
