@@ -48,8 +48,9 @@ func TestArrayWithoutData(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []bool{true, true, true}, got)
 	problems := Check(msg, BrokerJ())
-	require.Len(t, problems, 1)
-	require.Equal(t, whoGoAMQP, problems[0].Who)
+	require.Len(t, problems, 2)
+	require.Equal(t, productBrokerJ, problems[0].Who)
+	require.Equal(t, whoGoAMQP, problems[1].Who)
 }
 
 // AMQP allows any number of elements without data.
