@@ -24,7 +24,7 @@ import (
 //  2. workRun.mu guards a run.
 //  3. senderCache.mu guards the senders of a connection.
 //  4. No lock is taken while one of these is held: Client.mu, transport.Conn.mu, and those of monitor,
-//     lifetime, sendMemory, exchangeSet, streamPosition, commitHistory, routeTable, and package throttle.
+//     lifetime, sendMemory, exchangeSet, streamPosition, commitHistory, routeTable, lostLinks, and package throttle.
 //
 // So the transport never calls the Client while it holds its lock: it signals channels instead.
 
@@ -82,6 +82,8 @@ type Client struct {
 	requests sync.Map // has a key for each ID that a Request waits for
 	sends    sendCounts
 	unrouted exchangeSet // those that were logged for dropping a message
+
+	lostLinks lostLinks // of all calls of Consume
 
 	// Close first ends consuming and then, when the handlers have finished, life.
 	life, consuming context.Context

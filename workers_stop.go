@@ -76,11 +76,10 @@ func (r *workRun) releaseRest(ctx context.Context) error {
 	if r.policy.preSettled() && !r.lost && r.held > 0 {
 		overrun("pre-settled messages not handled", r.held)
 	}
-	if r.empty != nil {
-		r.watchLoss()
-	}
+	expected := len(r.absent) > 0
 	r.forgetAll()
 	lost, rest, late := r.lost, r.queue.rest(), r.in[stateReporting]
+	r.watchLoss(rest, expected)
 	if lost {
 		r.window.Lost(r.lostWith)
 		r.reportLost(rest)

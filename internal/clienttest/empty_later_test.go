@@ -1,0 +1,67 @@
+package clienttest
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/require"
+)
+
+func callsThatLoseALink() map[string]amqpjms.ConsumeOptions {
+	return map[string]amqpjms.ConsumeOptions{"until empty": {UntilEmpty: true}, "limit": {Limit: 1}, "service": {}}
+}
+
+// loseLink has a call lose its link with the message "a", and reach its deadline 10 s later. The broker
+// notices the loss after a time.
+func (g *rig) loseLink(o amqpjms.ConsumeOptions, noticed time.Duration) {
+	cutOnce := g.cutsUnnoticed(noticed)
+	g.dial()
+	g.publish("q", "a")
+	if err := g.Consume(g.within(10*time.Second), fromQueue("q"), &o, cutOnce); err != nil {
+		require.ErrorIs(g.t, err, context.DeadlineExceeded)
+	}
+}
+
+func TestUntilEmptyWaitsForTheLinkOfAnEarlierCall(t *testing.T) {
+	withRigs(t, callsThatLoseALink(), func(t *testing.T, g *rig, o amqpjms.ConsumeOptions) {
+		start := time.Now()
+		g.loseLink(o, 40*time.Second)
+		require.NoError(t, <-g.consume(fromQueue("q"), untilEmpty(), nil))
+		require.Equal(t, "a", g.handled.String())
+		require.WithinDuration(t, start.Add(40*time.Second), time.Now(), time.Second)
+	})
+}
+
+func TestUntilEmptyDoesNotWaitForMessagesThatAnEarlierCallGotBack(t *testing.T) {
+	withRigs(t, callsThatLoseALink(), func(t *testing.T, g *rig, o amqpjms.ConsumeOptions) {
+		g.loseLink(o, time.Second)
+		require.NoError(t, g.Consume(g.within(time.Second), fromQueue("q"), untilEmpty(), asTextSays))
+	})
+}
+
+func TestUntilEmptyDoesNotWaitForTheLinkOfAnotherSource(t *testing.T) {
+	browser := fromQueue("q")
+	browser.Browse = true
+	withRigs(t, map[string]amqpjms.Consumer{
+		"another queue":        fromQueue("other"),
+		"browser":              browser,
+		"a topic of that name": {Destination: amqpjms.Topic.Named("q"), Subscription: "all", Durable: true},
+	}, func(t *testing.T, g *rig, from amqpjms.Consumer) {
+		g.loseLink(*untilEmpty(), time.Minute)
+		require.NoError(t, g.Consume(g.within(time.Second), from, untilEmpty(), asTextSays))
+	})
+}
+
+func TestUntilEmptyDoesNotWaitAfterACleanStop(t *testing.T) {
+	withRigs(t, map[string]amqpjms.Peer{"Artemis": amqpjms.Artemis(), "Service Bus": amqpjms.ServiceBus()}, func(t *testing.T, g *rig, peer amqpjms.Peer) {
+		g.options.Peer = peer
+		g.dial()
+		for _, o := range callsThatLoseALink() {
+			g.publish("q", "good", "good")
+			require.NoError(t, g.Consume(g.within(time.Second), fromQueue("q"), &o, asTextSays))
+			require.NoError(t, g.Consume(g.within(time.Second), fromQueue("q"), untilEmpty(), asTextSays))
+		}
+	})
+}

@@ -1,0 +1,143 @@
+package amqpjms
+
+import (
+	"cmp"
+	"hash/maphash"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/amqpjms/amqpjms/internal/transport"
+)
+
+// takeBackLimit is how long to wait for a broker to let go of a lost link. It is longer than the
+// minute after which brokers drop a silent connection.
+const takeBackLimit = 75 * time.Second
+
+// A lostLink is an earlier link of a consumer. Until the broker has let go of it, it keeps that link's
+// messages, fills its credit with more, and tells the next link that it has none.
+type lostLink struct {
+	link        *transport.Link
+	source      sourceKey
+	seed        maphash.Seed      // of the fingerprints in its identities
+	held        map[identity]bool // those that have not come back
+	lastSettled identity          // if any outcome was lost, this one was
+	until       time.Time         // after that, another consumer is assumed to have them
+	locked      bool              // they stay away even if the broker has confirmed the end of the link
+}
+
+// isBack notes an arrival, and reports whether the broker has taken back the link's messages. One that
+// returns shows that, unless it may be new: then all must return.
+func (l lostLink) isBack(w *work) bool {
+	who := identify(w)
+	if who.id.IsZero() {
+		who.sum = fingerprint(l.seed, w.view)
+	}
+	had := l.held[who] || who == l.lastSettled
+	delete(l.held, who)
+	return had && (!w.mayBeNew() || len(l.held) == 0)
+}
+
+// wait returns how much longer the link's messages are expected.
+func (l lostLink) wait() time.Duration {
+	if l.link.LetGo() && !l.locked {
+		return 0
+	}
+	return time.Until(l.until)
+}
+
+// lostLinks holds the links of a Client whose messages are expected back. A call with UntilEmpty waits for
+// those of its source, whichever call has lost them. A nil *lostLinks has none.
+type lostLinks struct {
+	count atomic.Int32 // of links, so that most messages need no lock
+	mu    sync.Mutex
+	links []lostLink
+}
+
+func (s *lostLinks) add(l lostLink) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.links = append(s.links, l)
+	s.count.Add(1)
+}
+
+// remove forgets the links that are no longer waited for, and those for which done returns true.
+func (s *lostLinks) remove(done func(lostLink) bool) {
+	if s == nil || s.count.Load() == 0 {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.links = slices.DeleteFunc(s.links, func(l lostLink) bool { return l.wait() <= 0 || done(l) })
+	s.count.Store(int32(len(s.links)))
+}
+
+// prune forgets the links that are no longer waited for, which keep their connections in memory.
+func (s *lostLinks) prune() { s.remove(func(lostLink) bool { return false }) }
+
+// arrived notes a message from a source.
+func (s *lostLinks) arrived(from sourceKey, w *work) {
+	s.remove(func(l lostLink) bool { return l.source == from && l.isBack(w) })
+}
+
+// wait returns how much longer messages of a source are expected.
+func (s *lostLinks) wait(from sourceKey) (longest time.Duration) {
+	if s == nil {
+		return 0
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range s.links {
+		if l.source == from {
+			longest = max(longest, l.wait())
+		}
+	}
+	return longest
+}
+
+// watchLoss tells later runs what this one had, as the broker may not have let go of its link. rest has left
+// the queue, and expected says that messages were on their way back. r.mu is held.
+func (r *workRun) watchLoss(rest []*work, expected bool) {
+	if r.lostLinks == nil || r.policy.preSettled() {
+		return // nothing comes back
+	}
+	l := lostLink{link: r.transport, source: r.source, seed: r.tally.seed, held: map[identity]bool{}, until: time.Now().Add(takeBackLimit)}
+	if e := r.empty; e != nil {
+		if r.credit <= 0 && len(e.held) == 0 && e.lastSettled == (identity{}) && !expected {
+			return // it has no message, and can get none
+		}
+		for _, who := range e.held {
+			l.held[who] = true
+		}
+		l.lastSettled = e.lastSettled
+	} else { // it has not identified its messages as they came, which costs time
+		for _, w := range rest {
+			l.held[identify(w)] = true
+		}
+		for j := range r.running {
+			l.held[identify(j.works[0])] = true
+		}
+	}
+	if r.locks != nil {
+		r.outlastLink(&l)
+	}
+	r.lostLinks.prune()
+	r.lostLinks.add(l)
+}
+
+// A sourceKey names a queue or subscription. Its consumers take each other's messages.
+type sourceKey struct{ address, subscription string }
+
+func (c *Consumer) sourceKey() sourceKey {
+	address, _ := c.Peer.Address(c.Destination) // the link is attached
+	return sourceKey{address, c.Subscription}
+}
+
+// endsWithLink reports whether the consumer's messages are dropped when its link ends. ADDRESS::QUEUE
+// names one of Artemis's queues, which stays.
+func (c *Consumer) endsWithLink() bool {
+	d := c.Destination
+	return d.Kind.IsTopic() && c.Subscription == "" && !strings.Contains(cmp.Or(d.Address, d.Name), "::")
+}
