@@ -1,11 +1,24 @@
 package amqpjms
 
-import "github.com/Azure/go-amqp"
+import (
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/transport"
+)
 
 // This file carries a streamPosition from one link of a consumer to the next.
 
 // filterStreamOffset is RabbitMQ's filter for the offset at which a link starts.
 const filterStreamOffset = "rabbitmq:stream-offset-spec"
+
+// sourceKind reports whether a link is attached to a stream.
+func (k *connection) sourceKind(l *transport.Link) sourceKind {
+	if !k.has((*Peer).hasStreams) {
+		return sourceQueue
+	}
+	version, _ := k.amqp.Properties()["version"].(string)
+	offer := l.Offer()
+	return rabbitSourceKind(version, offer.DistributionMode, offer.Capabilities)
+}
 
 // ended goes back to the oldest unsettled message of a link that has ended with err. If the stream was
 // deleted, one that takes its name counts from 0 again.

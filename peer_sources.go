@@ -1,6 +1,10 @@
 package amqpjms
 
-import "time"
+import (
+	"fmt"
+	"slices"
+	"time"
+)
 
 // This file holds what Peer.Product says about the sources that consumers attach to.
 
@@ -20,3 +24,29 @@ const longestLock = 5 * time.Minute
 // (Microsoft, "Prefetch Azure Service Bus messages"). The end of a link need not end its locks
 // (Azure/amqpnetlite, issue 340). No live test shows any of this.
 func (p *Peer) locksMessages() bool { return p.Product == productServiceBus }
+
+// A sourceKind says whether a source is a stream of RabbitMQ, which keeps nothing for a consumer, and
+// redelivers nothing.
+type sourceKind uint8
+
+const (
+	sourceQueue sourceKind = iota
+	sourceStream
+	sourceEither // only annotationStreamOffset hints at a stream, and a copy in a queue can have that too
+)
+
+// rabbitSourceKind reads the version of RabbitMQ and its answer to an attach (rabbit_amqp_session.erl). From 4.3 on,
+// that has the distribution mode of the queue's type. In 4.1 and 4.2, only a stream offers filter expressions.
+func rabbitSourceKind(version, distributionMode string, capabilities []string) sourceKind {
+	var major, minor int
+	_, _ = fmt.Sscanf(version, "%d.%d", &major, &minor) // an unknown version counts as old
+	switch {
+	case distributionMode == "move":
+		return sourceQueue
+	case distributionMode == "copy", slices.Contains(capabilities, "AMQP_FILTEX_PROP_V1_0"):
+		return sourceStream
+	case major == 4 && minor >= 1:
+		return sourceQueue
+	}
+	return sourceEither
+}

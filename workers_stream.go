@@ -3,8 +3,8 @@ package amqpjms
 import "sync"
 
 // A streamPosition remembers, for one call of Consume, where to go on in a stream of RabbitMQ. The broker
-// does not: it redelivers nothing, and starts each link at the end. A source counts as a stream once a
-// message has had an offset. If that was only a copy from a stream, the queue ignores the filter.
+// does not: it redelivers nothing, and starts each link at the end. If the source turns out to be a queue with
+// a copy from a stream, that ignores the filter.
 //
 // A nil *streamPosition notes nothing.
 type streamPosition struct {

@@ -1,0 +1,55 @@
+//go:build interop
+
+package interop
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/require"
+)
+
+// A shovel's copy from a stream keeps its offset.
+func TestRedeliverHandsBackAMessageWithAStreamOffset(t *testing.T) {
+	onRabbitMQ(t, func(t *testing.T, s *site) {
+		for _, queueType := range []string{"classic", "quorum"} {
+			c, q := s.service(t), s.typed(t, queueType, queueType)
+			s.transmit(t, q.destination, &amqp.Message{Annotations: amqp.Annotations{"x-stream-offset": int64(7)}, Value: "copy"})
+			c.start(t, q.consumer(), amqpjms.ConsumeOptions{Attempts: 2}, handBackAll).expect(t, "copy", "copy", "copy").stop()
+			require.Equal(t, []string{"copy"}, c.takeTexts(t, q), queueType)
+		}
+	})
+}
+
+func TestRedeliverOnAStreamIsAnAttempt(t *testing.T) {
+	onRabbitMQ(t, func(t *testing.T, s *site) {
+		c, stream, dead := s.service(t), s.typed(t, "stream", "stream"), s.typed(t, "dead", "quorum")
+		in := c.start(t, stream.consumer(), amqpjms.ConsumeOptions{Attempts: 2, DeadLetter: dead.destination}, handBackAll).attached(t, 1)
+		c.sendTexts(t, stream, "event")
+		in.expect(t, "event", "event")
+		c.mailbox(t, dead.consumer()).expect(t, "event")
+	})
+}
+
+// The cut finds the link with credit and nothing that the Client could recognize, so on a queue it would wait for 75 s.
+func TestUntilEmptyDoesNotWaitForTheLostLinkOfAStream(t *testing.T) {
+	onRabbitMQ(t, func(t *testing.T, s *site) {
+		stream := s.typed(t, "stream", "stream")
+		c, proxy := s.serviceBehind(t, withoutTaps)
+		s.service(t).sendTexts(t, stream, "a", "b", "c")
+		var handled []string
+		o := &amqpjms.ConsumeOptions{UntilEmpty: true, Attached: sync.OnceFunc(func() { proxy.cut() }), Link: func(o *amqp.ReceiverOptions) {
+			o.Filters = append(o.Filters, amqp.NewLinkFilter("rabbitmq:stream-offset-spec", 0, "first"))
+		}}
+		require.NoError(t, c.Consume(limitedTo(t, 70*time.Second), stream.consumer(), o, func(_ context.Context, v amqpjms.View) error {
+			handled = append(handled, textIn(v))
+			return nil
+		}))
+		require.Equal(t, []string{"a", "b", "c"}, handled)
+		require.Positive(t, c.Status().Reconnects)
+	})
+}
