@@ -96,7 +96,7 @@ func (m *RawMessage) findings(peer *Peer, now int64) (found []finding) {
 	if table == nil {
 		return nil
 	}
-	var counts [len(classicFaults)]int // which has the most rows
+	var counts [max(len(artemisFaults), len(classicFaults), len(brokerJFaults), len(rabbitFaults))]int
 	for p := range m.parts(now) {
 		for i := range table {
 			if f := &table[i]; f.in&p.in != 0 && counts[i] < maxFindings && f.isIn(&p) {

@@ -1,7 +1,10 @@
 package amqpjms
 
 import (
+	"slices"
+
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/goamqp"
 	"github.com/amqpjms/amqpjms/internal/transport"
 )
 
@@ -46,18 +49,10 @@ func (p *streamPosition) resuming(adjust func(*amqp.ReceiverOptions)) func(*amqp
 		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if p.known && filterSet(o.Filters)[filterStreamOffset] == nil {
+		setsOffset := func(f amqp.LinkFilter) bool { return goamqp.SetsFilter(f, filterStreamOffset) }
+		if p.known && !slices.ContainsFunc(o.Filters, setsOffset) {
 			// The copy leaves alone a slice that adjust may share between consumers.
 			o.Filters = append([]amqp.LinkFilter{amqp.NewLinkFilter(filterStreamOffset, 0, uint64(p.next))}, o.Filters...)
 		}
 	}
-}
-
-// filterSet returns the map that filters write. It is generic because go-amqp does not export that type.
-func filterSet[F ~func(M), M ~map[K]V, K comparable, V any](filters []F) M {
-	set := M{}
-	for _, add := range filters {
-		add(set)
-	}
-	return set
 }

@@ -61,6 +61,9 @@ func (l *lockWatch) settled(w *work) {
 	if n, _ := sequenceNumber(w); l.held[n] == w {
 		delete(l.held, n)
 	}
+	if w.decision.outcome != Accepted && identify(w) == l.newest { // it may return before the other locks end
+		l.newest = identity{}
+	}
 }
 
 // shedCredit takes back the link's unused credit. r.mu is held.
@@ -91,5 +94,7 @@ func (r *workRun) outlastLink(l *lostLink) {
 		l.until = l.until.Add(longestLock)
 		return
 	}
-	l.held, l.until = map[identity]bool{r.locks.newest: true}, r.locks.newestAt.Add(longestLock+lockSlack)
+	if l.until = r.locks.newestAt.Add(longestLock + lockSlack); r.lost { // otherwise the run may release it
+		l.held = map[identity]bool{r.locks.newest: true}
+	}
 }

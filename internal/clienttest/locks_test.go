@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/Azure/go-amqp"
@@ -24,6 +25,7 @@ import (
 type lockingQueue struct {
 	lock       time.Duration
 	preSettles bool
+	silent     atomic.Bool // it delivers nothing
 
 	mu        sync.Mutex
 	messages  []*lockedMessage
@@ -73,7 +75,7 @@ func (q *lockingQueue) Next() ([]byte, func(amqptest.Disposition)) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	i := slices.IndexFunc(q.messages, func(m *lockedMessage) bool { return m.deliveries < 10 && !m.isLocked() })
-	if i < 0 {
+	if i < 0 || q.silent.Load() {
 		return nil, nil
 	}
 	m := q.messages[i]
@@ -240,6 +242,31 @@ func TestUntilEmptyWaitsForTheLocksOfServiceBus(t *testing.T) {
 		require.NoError(t, <-done)
 		require.Equal(t, "a b", g.handled.String())
 		require.WithinDuration(t, start.Add(r.ends), time.Now(), 5*time.Second)
+		q.requireAllAccepted(t)
+	})
+}
+
+func TestAMessageThatWasHandedBackDoesNotShowThatOtherLocksHaveEnded(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		q := g.serviceBus(time.Minute)
+		var detached atomic.Bool
+		g.publish("q", "locked", "back")
+		done := g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{UntilEmpty: true, Handlers: 2, Held: 2}, func(ctx context.Context, v amqpjms.View) error {
+			switch {
+			case detached.Load():
+			case textIn(v) == "back":
+				q.silent.Store(true)
+				return amqpjms.ErrRedeliver
+			default:
+				<-ctx.Done()
+			}
+			return ctx.Err()
+		})
+		detached.Store(true)
+		g.broker.Detach("q")
+		synctest.Wait()
+		q.silent.Store(false)
+		require.NoError(t, <-done)
 		q.requireAllAccepted(t)
 	})
 }

@@ -98,7 +98,7 @@ func TestWriteGathers(t *testing.T) {
 		require.NoError(t, write())
 		time.Sleep(time.Second - 1)
 		require.NoError(t, write())
-		time.Sleep(2)
+		time.Sleep(2 * time.Nanosecond)
 		require.ErrorIs(t, write(), os.ErrDeadlineExceeded)
 		_, err := c.Read(make([]byte, 1))
 		require.ErrorIs(t, err, os.ErrDeadlineExceeded)

@@ -8,15 +8,22 @@ type Lag struct {
 	within        time.Duration
 	most, allowed int
 	took          time.Duration // by a call, on average
+	slowest       time.Duration // of the recent calls
+	forgetAt      time.Time     // when slowest is no longer recent
 }
 
 // NewLag returns a Lag of at most so many calls. They fit well into grace, the time for a stop.
 func NewLag(most int, grace time.Duration) Lag { return Lag{within: min(horizon, grace/4), most: most} }
 
-// Called notes a call.
-func (l *Lag) Called(took time.Duration) {
-	l.took = average(l.took, max(took, 1))
-	l.allowed = int(min(l.within/l.took, time.Duration(min(l.allowed+1, l.most))))
+// Called notes a call. The slowest of the recent calls sets the limit, as the calls of one group run one at a
+// time, however quick those of other groups are.
+func (l *Lag) Called(start, end time.Time) {
+	const recent = 10 // times as long as a call has taken
+	took := max(end.Sub(start), 1)
+	if l.took = average(l.took, took); took >= l.slowest || end.After(l.forgetAt) {
+		l.slowest, l.forgetAt = took, end.Add(recent*took)
+	}
+	l.allowed = int(min(l.within/l.slowest, time.Duration(min(l.allowed+1, l.most))))
 }
 
 // Took returns the average time of a call, or 0 before the first.

@@ -22,10 +22,26 @@ func TestLag(t *testing.T) {
 		{"none for slow calls", time.Minute, time.Second, 1000, 0},
 	} {
 		l := NewLag(most, row.grace)
+		var now time.Time
 		for range row.calls {
-			l.Called(row.took)
+			l.Called(now, now.Add(row.took))
+			now = now.Add(row.took)
 		}
 		require.True(t, l.Exceeded(row.want+1), row.name)
 		require.False(t, l.Exceeded(row.want), row.name)
 	}
+}
+
+func TestLagRemembersASlowCallAmongQuickOnes(t *testing.T) {
+	l, start := NewLag(32, time.Minute), time.Time{}
+	quickCallsAt := func(d time.Duration) {
+		for range 100 {
+			l.Called(start.Add(d), start.Add(d))
+		}
+	}
+	l.Called(start, start.Add(200*time.Millisecond))
+	quickCallsAt(time.Second)
+	require.True(t, l.Exceeded(1))
+	quickCallsAt(3 * time.Second)
+	require.False(t, l.Exceeded(32))
 }
