@@ -17,9 +17,9 @@ import (
 
 // The order of the Client's locks
 //
-// A goroutine that holds a lock takes only those of a later row.
+// A goroutine that holds a lock may take only the locks of a later row.
 //
-//  1. Tx.mu guards the messages of a transaction. It is the only one that can be held while waiting for the
+//  1. Tx.mu guards the messages of a transaction. It is the only lock that can be held while waiting for the
 //     network, as checking a delay may test the broker's scheduler.
 //  2. workRun.mu guards a run.
 //  3. senderCache.mu guards the senders of a connection.
@@ -30,58 +30,69 @@ import (
 
 // ClientOptions are the settings of a [Client]. The zero ClientOptions suits most services.
 type ClientOptions struct {
-	// ClientID is JMS's client id, which a durable subscription needs unless it is shared.
+	// ClientID is the JMS client id. A durable subscription needs a client id unless the subscription is
+	// shared.
 	ClientID string
 
-	// Failover has further URLs. One without a user has that of the first URL, if both have the same
-	// scheme. One without a virtual host has that of the first URL.
+	// Failover lists further URLs to try. A URL without a user takes the user of the first URL, if both have
+	// the same scheme. A URL without a virtual host takes the virtual host of the first URL.
 	Failover []string
 
-	// Credentials returns the user and password before each attempt to connect, in place of those of
-	// the URLs and of Conn.SASLType. It must return when its context ends. With it, the Client keeps
-	// reconnecting after a refusal. If the first URL uses TLS, it is not asked for one that does not.
+	// Credentials returns the user and password for each attempt to connect. They replace the credentials in
+	// the URLs and in Conn.SASLType. The function must return when its context ends. Its error fails Dial,
+	// but during a reconnect the Client tries again. The Client makes one call at a time, and does not renew
+	// the credentials of an open connection.
+	//
+	// If Credentials is set, the Client keeps reconnecting even after the broker has refused the credentials.
+	// If the first URL uses TLS, Credentials is not called for a URL without TLS.
 	Credentials func(context.Context) (user, password string, err error)
 
-	// Follow reports whether the Client may connect, with its credentials, to a host:port that a broker
-	// redirects it to or names as its backup. If nil, the Client goes only to the addresses of its URLs.
-	// It never follows from TLS to a connection without.
+	// Follow reports whether the Client may connect, with its credentials, to a host:port that a broker names
+	// in a redirect or as a backup. If Follow is nil, the Client connects only to the addresses in its URLs.
+	// The Client never follows from a connection with TLS to an address without TLS.
 	Follow func(address string) bool
 
-	// Peer describes the broker. If zero, it is detected; [ServiceBus] only by its connection string. If it
-	// is set, the Client still guards against the habits of the product that it detects.
+	// Peer describes the broker. If Peer is zero, the Client detects the broker, although it recognizes
+	// [ServiceBus] only by a connection string. If Peer is set, the Client still guards against the known
+	// quirks of the product that it detects.
 	Peer Peer
 
-	// Conn sets TLS, SASL and the virtual host. A connection that is silent for its IdleTimeout counts
-	// as lost; 0 means 30 s. Its MaxFrameSize can be up to 16 MiB.
+	// Conn sets TLS, SASL and the virtual host. A connection counts as lost if it is silent for
+	// Conn.IdleTimeout; 0 means 30 s. Conn.MaxFrameSize is 64 KiB by default, and can be up to 16 MiB.
 	Conn amqp.ConnOptions
 
-	// DialContext opens a connection, below TLS. If nil, a net.Dialer does.
+	// DialContext opens the network connection, to which the Client adds any TLS. If DialContext is nil, the
+	// Client uses a net.Dialer.
 	DialContext func(ctx context.Context, network, address string) (net.Conn, error)
 
 	// MaxMessageSize limits the bytes of a received message; 0 means 256 MiB.
 	MaxMessageSize int
 
-	// Correlation chooses the correlation id of [Client.Reply].
+	// Correlation chooses the correlation id that [Client.Reply] gives a reply.
 	Correlation Correlation
 
-	// AssumeScheduler skips the test of ActiveMQ Classic's scheduler before the first delayed message.
-	// The test needs the permission to use a temporary queue. It also silences the warnings about delays
-	// that a broker serves only if it is configured to, as Broker-J does for topics.
+	// AssumeScheduler skips the test of ActiveMQ Classic's scheduler, which the Client otherwise runs before
+	// the first delayed message. That test needs permission to use a temporary queue. AssumeScheduler also
+	// silences the warnings about delays that work only if the broker is configured for them, such as delays
+	// to a topic of Broker-J.
 	AssumeScheduler bool
 
 	Logger *slog.Logger // if nil, slog.Default()
 }
 
-// A Client sends and consumes messages over one connection, and reconnects when that is lost. It sets
-// the Peer of each Producer and Consumer to its own. go-amqp never decodes its messages, so none can
-// end a link. Methods are safe for concurrent use; docs/services.md says what they guarantee.
+// A Client sends and consumes messages over one connection, and reconnects when the connection is lost. It
+// replaces the Peer of each Producer and Consumer with its own Peer. The Client decodes messages itself, so a
+// message that go-amqp cannot decode does not close a link.
+//
+// The methods of a Client are safe for concurrent use. docs/services.md is a guide, and docs/known-limits.md
+// has the rare cases.
 type Client struct {
 	dialer   dialer
 	options  *ClientOptions // with their defaults
 	log      *slog.Logger
 	requests sync.Map // has a key for each ID that a Request waits for
 	sends    sendCounts
-	unrouted exchangeSet // those that were logged for dropping a message
+	unrouted exchangeSet // exchanges that were logged for dropping a message
 
 	lostLinks lostLinks // of all calls of Consume
 
@@ -93,7 +104,7 @@ type Client struct {
 	maintainer      sync.WaitGroup
 
 	mu            sync.Mutex    // guards the fields below
-	conn          *connection   // the last one, which may be lost
+	conn          *connection   // the latest connection, which may be lost
 	replaced      chan struct{} // closed when conn is replaced
 	outage        error         // why the last attempt to connect failed
 	reconnects    int64
@@ -103,12 +114,16 @@ type Client struct {
 
 var errClientClosed = fmt.Errorf("amqpjms: the Client is closed: %w", net.ErrClosed)
 
-// Dial connects to a broker at amqp://[USER:PASSWORD@]HOST[:PORT][/VHOST], or amqps:// for TLS. It also
-// takes a list with commas, Qpid JMS's failover:(URL,URL) and a connection string of Azure Service Bus;
-// see docs/connecting.md. o may be nil.
+// Dial connects to a broker at amqp://[USER:PASSWORD@]HOST[:PORT][/VHOST], or amqps:// for TLS. url can also
+// be a list of URLs separated by commas, Qpid JMS's failover:(URL,URL), or a connection string of Azure
+// Service Bus; see docs/connecting.md. o may be nil.
 //
-// Dial fails if no URL answers or the credentials are wrong. While the client id is in use it tries
-// again, until ctx ends. After Dial has returned, ctx has no effect: call [Client.Close].
+// Dial fails if no address answers or the credentials are wrong. Each address has 15 s to answer, or its
+// share of the time that ctx has left if that is less. The error matches [ErrUnauthorized] only if every
+// address refuses the credentials. Errors repeat no part of an invalid URL except the name of an option.
+//
+// While another connection uses the client id, Dial tries again until ctx ends. After Dial has returned, ctx
+// has no effect: call [Client.Close] to end the Client.
 func Dial(ctx context.Context, url string, o *ClientOptions) (*Client, error) {
 	c := &Client{replaced: make(chan struct{}), subscriptions: map[subscriptionKey]*subscription{}}
 	if err := c.dialer.configure(url, *cmp.Or(o, &ClientOptions{})); err != nil {
@@ -139,7 +154,7 @@ func Dial(ctx context.Context, url string, o *ClientOptions) (*Client, error) {
 	return c, nil
 }
 
-// maintain replaces each connection that is lost, and closes the last one.
+// maintain replaces each connection that is lost, and closes the last connection when the Client ends.
 func (c *Client) maintain() {
 	var pause retryPause
 	for conn := c.last(); conn != nil; conn = c.reconnect(conn, &pause) {
@@ -154,8 +169,9 @@ func (c *Client) maintain() {
 	}
 }
 
-// reconnect tries the endpoints, from that of lost on, until one answers. If lost was closed with a
-// redirect, it tries that first. It returns nil if the Client ends.
+// reconnect tries the endpoints until one answers, starting with the endpoint of the lost connection. If the
+// broker closed that connection with a redirect, reconnect follows the redirect first. It returns nil if the
+// Client ends.
 func (c *Client) reconnect(lost *connection, pause *retryPause) *connection {
 	for info, redirected := redirection(lost.amqp.Err()); pause.wait(c.life); redirected = false {
 		var conn *connection
@@ -216,10 +232,11 @@ func (c *Client) connection(ctx context.Context) (*connection, error) {
 	}
 }
 
-// Connected reports whether the Client has a connection now.
+// Connected reports whether the Client has a connection now. It says nothing about consumers; see
+// [Client.Status].
 func (c *Client) Connected() bool { return c.life.Err() == nil && !c.last().lost() }
 
-// Peer returns the broker that the Client is connected to, or was last.
+// Peer returns the broker that the Client is connected to, or was last connected to.
 func (c *Client) Peer() Peer { return c.last().peer }
 
 // Close stops the consumers, lets their handlers finish and send, and closes the connection. Durable
@@ -239,7 +256,7 @@ func (c *Client) Close(ctx context.Context) error {
 const (
 	maxRetryPause = 5 * time.Second        // between attempts to connect or attach
 	maxRetrySteps = 7                      // by which the pause grows to maxRetryPause
-	retryRecovery = 100 * time.Millisecond // an attempt that holds for so long takes back one step
+	retryRecovery = 100 * time.Millisecond // a connection or link that lasts this long takes back one step
 )
 
 // A retryPause spaces out attempts to connect or attach. Even the first pause is not 0, so that the
@@ -257,7 +274,8 @@ func (p *retryPause) wait(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-// lasted shortens the pauses again, by a step for each retryRecovery that the last attempt held.
+// lasted shortens the pauses again, by one step for each retryRecovery that the last connection or link
+// lasted.
 func (p *retryPause) lasted(d time.Duration) {
 	p.attempts = max(p.attempts-int(min(d/retryRecovery, maxRetrySteps)), 0)
 }
@@ -268,7 +286,7 @@ func isCondition(err error, conditions ...amqp.ErrCond) bool {
 	return errors.As(err, &remote) && slices.Contains(conditions, remote.Condition)
 }
 
-// outlast returns a child of parent that also ends a while after another context has ended.
+// outlast returns a child of parent that also ends after other has ended, with a delay of by.
 func outlast(parent, other context.Context, by time.Duration) (context.Context, func()) {
 	ctx, cancel := context.WithCancel(parent)
 	stop := context.AfterFunc(other, func() {

@@ -15,11 +15,14 @@ import (
 // replyTrial is how long a reply to a stuck requester may take, beyond its round trips.
 const replyTrial = 250 * time.Millisecond
 
-// Reply sends m to the reply-to of a request, with its delivery mode and priority, and with the
-// correlation id and group of [View.Answer] unless m has its own. If the requester has left, Reply logs
-// that and returns nil. A missing ([ErrNoReplyTo]) or malformed reply-to is a [Permanent] error. So is a
-// temporary destination that has taken nothing for 30 s, and further replies to it fail without that
-// wait until it takes one again. Other errors are those of [Client.Send].
+// Reply sends m to the reply-to of a request, with the request's delivery mode and priority. The reply has
+// the correlation id and group of [View.Answer], unless m has its own. If the requester has left, Reply logs
+// a warning and returns nil.
+//
+// Reply returns a [Permanent] error if the reply-to is missing ([ErrNoReplyTo]) or malformed, or if it is a
+// temporary destination that has taken no reply for 30 s. Further replies to that destination fail without
+// the long wait, until it takes a reply again. A reply to a destination that is not marked as temporary waits
+// as long as ctx allows. Other errors are the same as for [Client.Send].
 func (c *Client) Reply(ctx context.Context, request View, m *Message) error {
 	p, reply, err := c.answer(request, m)
 	if err != nil {
@@ -33,7 +36,7 @@ func (c *Client) Reply(ctx context.Context, request View, m *Message) error {
 	return nil
 }
 
-// answer returns m as the reply to a request, and its producer.
+// answer returns m as the reply to a request, with a producer for the reply.
 func (c *Client) answer(request View, m *Message) (Producer, Message, error) {
 	a, err := request.Answer(c.options.Correlation)
 	if err != nil {
@@ -47,7 +50,8 @@ func (c *Client) answer(request View, m *Message) (Producer, Message, error) {
 	return Producer{Destination: a.Destination, Mode: request.DeliveryMode(), Priority: Some(uint8(request.Priority()))}, reply, nil
 }
 
-// logDroppedReply says no more than is known. Only a temporary destination must have ended with its requester.
+// logDroppedReply logs a reply whose destination does not exist. That proves that the requester has left only
+// if the destination is temporary, so for other destinations the log names the other causes too.
 func (c *Client) logDroppedReply(ctx context.Context, to Destination, err error) {
 	why := "the requester has left"
 	switch {
@@ -61,8 +65,8 @@ func (c *Client) logDroppedReply(ctx context.Context, to Destination, err error)
 	c.log.WarnContext(ctx, "amqpjms: reply dropped, "+why, "error", err)
 }
 
-// sendReply sends a reply, and keeps a requester that takes none from holding up all others. The time
-// without a connection does not count against a requester.
+// sendReply sends a reply, and keeps a requester that takes no replies from holding up all other requesters.
+// Time without a connection does not count against a requester.
 func (c *Client) sendReply(ctx context.Context, p Producer, m *Message) (v verdict) {
 	to := p.Destination
 	try := func(ctx context.Context) throttle.Result {
@@ -95,8 +99,9 @@ func (c *Client) sendReply(ctx context.Context, p Producer, m *Message) (v verdi
 	return v
 }
 
-// ping reports whether the peer has answered a new question, after it has got all messages for a
-// destination so far. The question needs a session. If all are in use, time alone must do.
+// ping reports whether the peer has answered a new question, after it has received all messages that were
+// sent to the destination so far. The question needs a session. If all sessions are in use, ping reports true
+// without asking, so that time alone decides.
 func (k *connection) ping(to Destination) bool {
 	s := k.cachedSender(senderKey{to: to})
 	hasSession := k.hasFreeSession() || k.evictSender()
@@ -108,7 +113,7 @@ func (k *connection) ping(to Destination) bool {
 	return !hasSession || k.withSession(k.ctx, func(*amqp.Session) {}) == nil
 }
 
-// stuck makes the verdict on a reply to a stuck destination permanent, and explains it.
+// stuck turns the verdict on a reply to a stuck destination into a permanent error, and adds the reason.
 func (v verdict) stuck(to Destination) verdict {
 	why := fmt.Errorf("the requester has taken no reply for %v", throttle.Patience)
 	switch {
@@ -121,7 +126,8 @@ func (v verdict) stuck(to Destination) verdict {
 }
 
 // isGone reports whether a send failed because its destination does not exist.
-// ActiveMQ Classic has no condition for that: its description is just the name of the destination.
+// ActiveMQ Classic has no error condition for this case: the description of its error is just the name of the
+// destination.
 func (v verdict) isGone(to Destination) bool {
 	var remote *amqp.Error
 	return v.fate == fateUnroutable || isCondition(v.cause, amqp.ErrCondNotFound, amqp.ErrCondResourceDeleted) ||

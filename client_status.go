@@ -13,35 +13,39 @@ import (
 
 // A Status is a snapshot of a [Client], for probes and metrics. Its counts start at Dial.
 type Status struct {
-	// Err is nil when the Client is connected, and every consumer is attached and not stalled.
+	// Err is nil if the Client is connected, and every consumer is attached and not stalled.
 	Err error
 
-	Address    string // host and port of the connection, or of the last one
+	Address    string // host and port of the current or last connection
 	Reconnects int64
 
-	// These count messages by the result of sending: nil, [ErrNotSent] or [ErrOutcomeUnknown]. They
-	// include requests, replies and dead letters.
+	// Sent, NotSent and Unknown count messages by the result of sending them: nil, [ErrNotSent] or
+	// [ErrOutcomeUnknown]. They include requests, replies and dead letters, and each attempt to send counts
+	// once. A message to a topic without subscribers counts as Sent, and so does a request that gets no
+	// reply. A reply to a requester that has left counts as NotSent.
 	Sent, NotSent, Unknown int64
 
-	// Blocked is how long the oldest waiting send has waited for the broker to take more, or 0 if none
-	// waits. It does not affect Err. Waiting for a connection or an outcome does not count.
+	// Blocked is how long the oldest waiting send has waited for the broker to take more messages, or 0 if no
+	// send waits. Waiting for a connection or an outcome does not count. Blocked does not affect Err.
 	Blocked time.Duration
 
-	Consumers []ConsumerStatus // those that run now, oldest first
+	Consumers []ConsumerStatus // the running consumers, oldest first
 }
 
-// A ConsumerStatus is a snapshot of a call of [Client.Consume]. Its counts start with that call.
+// A ConsumerStatus is a snapshot of a call of [Client.Consume]. Its counts start with that call, and continue
+// across reconnects.
 type ConsumerStatus struct {
-	Consumer Consumer // as it was passed
+	Consumer Consumer // as it was passed to Consume
 
-	// Err says why the consumer is not attached, or that it is stalled: messages wait for a retry or keep
-	// coming back after [ErrRedeliver], no more can be held, and none was finished for 30 s.
+	// Err says why the consumer is not attached, or that it is stalled. A consumer is stalled if it has
+	// finished no message for 30 s and can hold no more, because its messages wait for a retry or keep coming
+	// back after [ErrRedeliver].
 	Err error
 
 	Held    int   // messages that are received and not settled
 	Handled int64 // messages that were handled and settled
-	Retried int64 // messages that were kept for another attempt, at each failure
-	GivenUp int64
+	Retried int64 // messages that were kept for another attempt, counted at each failure
+	GivenUp int64 // messages that were rejected or became dead letters
 
 	Busy time.Duration // how long the oldest running handler has run
 }

@@ -12,15 +12,16 @@ import (
 	"github.com/Azure/go-amqp"
 )
 
-// What one Tx can collect.
+// These are the limits of one Tx.
 const (
 	maxTxBytes        = 64 << 20
 	maxTxDestinations = 64
 )
 
-// A Tx collects the messages of a transaction, up to 64 MiB for up to 64 destinations. None leaves the
-// process until the function that got the Tx has returned nil. After that function, its methods fail.
-// They are safe for concurrent use. Their errors match [ErrNotSent], and leave the Tx as it was.
+// A Tx collects the messages of a transaction, up to 64 MiB for up to 64 destinations. No message leaves the
+// process until the function that got the Tx has returned nil. Once that function has returned, the methods
+// of the Tx fail. The methods are safe for concurrent use. Their errors match [ErrNotSent], and leave the Tx
+// as it was.
 type Tx struct {
 	ctx    context.Context
 	client *Client
@@ -33,13 +34,14 @@ type Tx struct {
 	destinations []Destination
 }
 
-// Transact calls f, and if that returns nil, sends its messages in one transaction: all arrive or none.
-// Messages to one destination keep their order. f is called at most once, and its error is returned as
-// it is. docs/transactions.md says what is promised.
+// Transact calls f, and if f returns nil, sends the messages of the Tx in one transaction: either all of them
+// arrive, or none. Messages to one destination keep their order. Transact calls f at most once, and returns
+// an error of f unchanged. docs/transactions.md describes the guarantees.
 //
-// Any other error matches [ErrNotSent], or else [ErrOutcomeUnknown], as when the commit got no answer. A
-// destination that takes nothing for 5 s, while the broker answers otherwise, fails the transaction. For a
-// broker without transactions, such as RabbitMQ, the error also matches [ErrUnsupported], and f is not called.
+// Any other error matches either [ErrNotSent] or [ErrOutcomeUnknown]. The outcome is unknown if, for example,
+// the commit got no answer. The transaction fails if a destination takes nothing for 5 s although the broker
+// still responds. If the broker has no transactions, as with RabbitMQ, f is not called, and the error also
+// matches [ErrUnsupported].
 func (c *Client) Transact(ctx context.Context, f func(*Tx) error) error {
 	if f == nil {
 		return ErrNotSent.mark(errNilHandler())
@@ -90,7 +92,7 @@ func (c *Client) transactingConnection(ctx context.Context) (*connection, error)
 	}
 }
 
-// takeOver returns a new connection for messages that were encoded for a peer.
+// takeOver returns a new connection for outputs that were encoded for a lost connection to peer.
 func (c *Client) takeOver(ctx context.Context, peer Peer, outputs []output) (*connection, error) {
 	k, err := c.transactingConnection(ctx)
 	if err == nil && k.peer != peer {
@@ -102,13 +104,17 @@ func (c *Client) takeOver(ctx context.Context, peer Peer, outputs []output) (*co
 	return k, err
 }
 
-// ConsumeTx is like [Client.Consume], but accepts each message in one transaction with those that its
-// handler sends through the Tx, or with its dead letter. These appear exactly once on the broker, although
-// the handler may run again. A send that the broker refuses or blocks counts as a failure of its handler.
+// ConsumeTx is like [Client.Consume], but accepts each message in one transaction with its outputs. The
+// outputs are the messages that the handler sends through the Tx, or else the message's dead letter. They
+// appear exactly once on the broker, although the handler may run again. If the broker refuses or blocks an
+// output, that counts as a failure of the handler. [ErrRedeliver] drops the handler's outputs.
 //
-// The work of all handlers that have finished is committed together, while the groups of their messages
-// wait. Browsers and pre-settled messages are errors. So is a broker without transactions, such as
-// RabbitMQ: the error matches [ErrUnsupported]. docs/transactions.md says what is promised.
+// The work of the handlers that have finished is committed together, up to 4 MiB and 64 destinations. During
+// a commit the groups of its messages wait, and the handlers go on with other groups. If a commit gets no
+// answer, the Client attaches again, and the broker delivers whatever was not committed.
+//
+// ConsumeTx returns an error for a browser or for pre-settled messages. If the broker has no transactions, as
+// with RabbitMQ, the error matches [ErrUnsupported]. docs/transactions.md describes the guarantees.
 func (c *Client) ConsumeTx(ctx context.Context, from Consumer, o *ConsumeOptions, handle func(context.Context, *Tx, View) error) error {
 	switch {
 	case handle == nil:
@@ -150,8 +156,8 @@ func (tx *Tx) close() (outputs []output) {
 // timestamp, delivery time and expiration count from this call, not from the commit (AMQ-8320).
 func (tx *Tx) Send(p Producer, m *Message) (Stamp, error) { return tx.send(p, m, false) }
 
-// Reply adds a reply as [Client.Reply] makes it. If the requester has left, the rest is committed
-// without the reply.
+// Reply adds a reply to the transaction, by the rules of [Client.Reply]. If the requester has left, the rest
+// of the transaction is committed without the reply.
 func (tx *Tx) Reply(request View, m *Message) error {
 	if tx == nil || tx.conn == nil {
 		return errTxClosed()
@@ -163,7 +169,7 @@ func (tx *Tx) Reply(request View, m *Message) error {
 	return err
 }
 
-// Forward adds a received message as [Client.Forward] sends it.
+// Forward adds a received message to the transaction, by the rules of [Client.Forward].
 func (tx *Tx) Forward(to Destination, v View) error {
 	return tx.add(output{to: to}, v.leastSize(), func(ctx context.Context) encoder { return forwardEncoder(ctx, to, v) })
 }
@@ -218,7 +224,7 @@ func (tx *Tx) add(o output, leastSize int, encoderFor func(context.Context) enco
 	return notSent(o.to, err)
 }
 
-// withDestination adds a destination to a short list, unless that has it.
+// withDestination adds a destination to a short list, unless the list has it already.
 func withDestination(list []Destination, d Destination) []Destination {
 	if slices.Contains(list, d) {
 		return list
