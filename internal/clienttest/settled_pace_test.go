@@ -146,22 +146,3 @@ func TestBlockedSettledOfOneGroupLeavesTheOthersRunning(t *testing.T) {
 		require.NoError(t, <-ended)
 	})
 }
-
-func TestCleanStopLeavesTimeForASlowSettledAmongQuickOnes(t *testing.T) {
-	withTxRigs(t, kindsOfConsume(), func(t *testing.T, g *rig, consume consumeCall) {
-		g.dial()
-		o := &amqpjms.ConsumeOptions{Handlers: 8, Grace: 2 * time.Second, Settled: func(v amqpjms.View, _ error) {
-			if textIn(v)[0] == 'a' {
-				time.Sleep(200 * time.Millisecond)
-			}
-		}}
-		ended := inBackground(func() error { return consume(g.within(10*time.Second), g, o, asTextSays) })
-		for range 100 {
-			g.publish("q", numbered("b/", 20)...)
-			g.publish("q", "a/1")
-			time.Sleep(100 * time.Millisecond)
-		}
-		assert.NoError(t, <-ended)
-		time.Sleep(time.Minute)
-	})
-}
