@@ -11,8 +11,8 @@ import (
 
 const errAttachUnanswered = reason("the peer did not answer the attach")
 
-// attach calls f with a context that ends a while after wanted. Artemis can fall silent for good if a
-// session ends before it has answered an attach.
+// attach calls f with a context that ends a while after wanted has ended. Artemis can fall silent for good if
+// a session ends before Artemis has answered an attach.
 func (k *connection) attach(wanted context.Context, f func(context.Context) error) error {
 	if err := wanted.Err(); err != nil {
 		return err
@@ -36,8 +36,8 @@ func (k *connection) fits(l *Link) error {
 	return nil
 }
 
-// receive attaches a consumer once there is room. Unless it fails, the caller must call leave, whose
-// context limits only the wait for the peer.
+// receive attaches a consumer once a session is free. If receive succeeds, the caller must call leave. The
+// context of leave limits only the wait for the peer.
 func (k *connection) receive(ctx context.Context, use throttle.Use, from Consumer, l Link, options *amqp.ReceiverOptions) (_ *clientReceiver, leave func(context.Context), _ error) {
 	if err := k.fits(&l); err != nil {
 		return nil, nil, err
@@ -74,7 +74,7 @@ func (k *connection) receive(ctx context.Context, use throttle.Use, from Consume
 			if attached <- err; err == nil {
 				<-wanted.Done()
 				defer k.expectAnswer("detach")()
-				_ = o.Leave(k.ctx) // an error means that it has ended
+				_ = o.Leave(k.ctx) // an error means that the link has ended
 			}
 		})
 	})

@@ -8,21 +8,21 @@ import (
 )
 
 // A counterpart is what a connection knows of the other side. The user may have chosen one Peer while the
-// Client has detected another, and this rule says which of them decides what:
+// Client has detected another. These rules say which Peer decides what:
 //
 //   - peer decides how addresses and messages are written and read.
-//   - peer alone can make a success of a failure, as when a release means a topic without subscribers.
+//   - Only peer can turn a failure into a success, as when a release means a topic without subscribers.
 //     Detection never takes an error away from a user who has chosen a Peer.
 //   - detected decides what the broker will make of a message's content, such as whether it serves a delay.
-//   - The habits that the Client works around are those of peer, or of detected if peer has no Product. See has.
-//   - Either is enough for a habit that makes an outcome unknown, or refuses or explains a call. See mayHave.
+//   - The Client works around the habits of peer, or of detected if peer has no Product. See has.
+//   - A habit of either Peer is enough to make an outcome unknown, or to refuse or explain a call. See mayHave.
 type counterpart struct {
 	peer     Peer // ClientOptions.Peer if that is set, and otherwise what was detected
-	detected Peer // what really answers; peer for an unknown product
-	mayRoute bool // it is no known broker, so it may pass messages and outcomes on, as a router does
+	detected Peer // the product that really answers; the same as peer for an unknown product
+	mayRoute bool // the peer is not a known broker, so it may pass messages and outcomes on, as a router does
 }
 
-// newCounterpart joins the user's choice with what was detected. named says that the peer names a product.
+// newCounterpart combines the chosen Peer with the detected Peer. named says that the peer names a product.
 func newCounterpart(chosen, detected Peer, named bool) counterpart {
 	c := counterpart{peer: cmp.Or(chosen, detected), detected: detected}
 	if !detected.hasProduct() {
@@ -31,7 +31,7 @@ func newCounterpart(chosen, detected Peer, named bool) counterpart {
 	return c
 }
 
-// has reports whether the Client is to work around a habit.
+// has reports whether the Client must work around a habit, which is a known quirk of a product.
 func (c *counterpart) has(habit func(*Peer) bool) bool {
 	if c.peer.hasProduct() {
 		return habit(&c.peer)
@@ -44,7 +44,8 @@ func (c *counterpart) mayHave(habit func(*Peer) bool) bool {
 	return habit(&c.peer) || habit(&c.detected)
 }
 
-// mayKeepRejected reports whether a queue or consumer may have a message that is rejected, whatever the error.
+// mayKeepRejected reports whether a rejected message may still have reached a queue or consumer, whatever the
+// error.
 func (c *counterpart) mayKeepRejected(to Destination, address string) bool {
 	if !to.Kind.IsTopic() && !strings.HasPrefix(address, "/") { // a bare name is one queue everywhere
 		return false
@@ -52,7 +53,7 @@ func (c *counterpart) mayKeepRejected(to Destination, address string) bool {
 	return c.mayRoute && to.Kind.IsTopic() || c.mayHave(func(p *Peer) bool { return p.rejectsPartly(address) })
 }
 
-// mayHaveStored reports whether a rejection with this error leaves open if the message has taken effect.
+// mayHaveStored reports whether a message may have taken effect although it was rejected with this error.
 func (c *counterpart) mayHaveStored(e *amqp.Error) bool {
 	return timedOut(e) || c.mayHave(func(p *Peer) bool { return p.mayHaveCommitted(e) })
 }

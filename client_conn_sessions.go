@@ -13,11 +13,11 @@ const errBeginUnanswered = reason("the peer did not answer the begin of a sessio
 var errOneSession = ErrUnsupported.because("the connection allows only one session, so it cannot both send and receive")
 
 // A sessionPool begins and ends the sessions of a connection, within the peer's limit. Each link has a
-// session of its own, so that one which is blocked or refused harms no other.
+// session of its own, so that a blocked or refused link does not harm the other links.
 type sessionPool struct {
 	conn        *connection
 	sessions    chan struct{}    // has an element for each session; one too many ends the connection
-	budget      *throttle.Budget // says who may have them
+	budget      *throttle.Budget // says who may have the sessions
 	oldSessions throttle.Cooldown
 }
 
@@ -44,8 +44,8 @@ func (p *sessionPool) withSession(ctx context.Context, use func(*amqp.Session)) 
 	return p.runSession(ctx, use)
 }
 
-// runSession calls use with a new session, and waits for its end. The caller ends wanted as soon as it
-// finds that the session has failed.
+// runSession calls use with a new session, and waits for the session's end. The caller ends the context
+// wanted as soon as it finds that the session has failed.
 func (p *sessionPool) runSession(wanted context.Context, use func(*amqp.Session)) error {
 	if p.conn.has((*Peer).forgetsSessionsLate) {
 		defer p.oldSessions.Enter(wanted, leaveLimit)()
@@ -58,7 +58,7 @@ func (p *sessionPool) runSession(wanted context.Context, use func(*amqp.Session)
 	return err
 }
 
-// begin begins a session once the peer has room for one. Unless it fails, the caller must call end.
+// begin begins a session once the peer has room for it. If begin succeeds, the caller must call end.
 func (p *sessionPool) begin(ctx context.Context) (*amqp.Session, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func (p *sessionPool) begin(ctx context.Context) (*amqp.Session, error) {
 // end ends a session, and makes room for another.
 func (p *sessionPool) end(session *amqp.Session) {
 	answered := p.conn.expectAnswer("end")
-	err := session.Close(context.Background()) // an error means that it had ended
+	err := session.Close(context.Background()) // an error means that the session had ended
 	if answered(); err != nil && p.conn.has((*Peer).forgetsSessionsLate) {
 		p.conn.awaitCleanup()
 	}

@@ -6,18 +6,19 @@ import (
 	"sync/atomic"
 )
 
-// A lifetime has the goroutines of a connection.
+// A lifetime tracks the goroutines of a connection.
 type lifetime struct {
 	ctx       context.Context // ends when the connection is closed
 	cancel    func()
 	tasks     sync.WaitGroup // goroutines
-	finishing sync.WaitGroup // those that connection.close waits for before it closes
+	finishing sync.WaitGroup // goroutines that connection.close waits for before it closes
 
 	mu     sync.Mutex // keeps spawn from adding to a group that close waits for
 	closed bool
 }
 
-// spawn calls f in a goroutine of wg. After the connection's close, f soon fails, and nobody waits for it.
+// spawn calls f in a goroutine of wg. If the connection is already closed, f soon fails, and nobody waits for
+// it.
 func (l *lifetime) spawn(wg *sync.WaitGroup, f func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -35,8 +36,8 @@ func (l *lifetime) stopCounting() {
 	l.closed = true
 }
 
-// A lazy is a value of a connection that is made when a call first needs it. Calls can give up waiting
-// without harm to the others. After an error the next call tries again.
+// A lazy is a value of a connection that is created when a call first needs it. A call can stop waiting
+// without harming the other calls. After an error, the next call tries again.
 type lazy[T bool | *replyQueue] struct {
 	current atomic.Pointer[lazyResult[T]]
 }

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// moveToDeadLetters accepts a message once it is copied to the dead-letter queue, or in one transaction
-// with that copy.
+// moveToDeadLetters copies a message to the dead-letter queue, and then accepts the message. With ConsumeTx,
+// both happen in one transaction.
 func (s *consumption) moveToDeadLetters(ctx context.Context, log *slog.Logger, d *work, err error) decision {
 	makeCopy, done := s.sendDeadLetter, "amqpjms: message given up and moved to the dead-letter queue"
 	if s.tx != nil {
 		makeCopy, done = s.outputDeadLetter, "amqpjms: message given up, the next commit moves it to the dead-letter queue"
 	}
-	if d.err == nil || d.uncommitted == nil { // otherwise err is that of the copy
+	if d.err == nil || d.uncommitted == nil { // otherwise err says why the copy has failed
 		d.err = err // a retry repeats only the copy
 		err = makeCopy(ctx, d)
 	}
@@ -38,8 +38,8 @@ func (s *consumption) outputDeadLetter(_ context.Context, d *work) error {
 	return err
 }
 
-// appendDeadLetter appends the copy of a message. If the broker could not take that copy, the message becomes the
-// body of another, so that nothing holds up a dead letter.
+// appendDeadLetter appends the copy of a message. If the broker would not take that copy, the message becomes
+// the body of a new message, so that nothing holds up a dead letter.
 func (s *consumption) appendDeadLetter(k *connection, dst []byte, d *work) ([]byte, error) {
 	from, to, why := k.complete(s.workers.Consumer), s.options.DeadLetter, summary(d.err)
 	b, err := from.appendDeadLetter(dst, d.view.Encoded(), to, why, time.Now())

@@ -26,7 +26,8 @@ func isDelayed(encoded []byte) bool {
 	return err != nil || !delay.Due(now) // Classic converts a delay of the wrong type
 }
 
-// waitsAt reports whether the message has a delay, or a schedule that the peer serves, which is not due yet.
+// waitsAt reports whether the message is not due yet, because of a delay or of a schedule that the peer
+// serves.
 func (m *RawMessage) waitsAt(p *Peer, now time.Time) bool {
 	delay, err := m.DelayRequest(now)
 	return err == nil && !delay.Due(now) || slices.ContainsFunc(m.schedules(now.UnixMilli()), func(s schedule) bool {
@@ -34,14 +35,14 @@ func (m *RawMessage) waitsAt(p *Peer, now time.Time) bool {
 	})
 }
 
-// hasOwnSchedule reports whether an encoded message waits by a spelling that only this broker may serve.
+// hasOwnSchedule reports whether an encoded message is delayed in a form that may be specific to this broker.
 func (k *connection) hasOwnSchedule(encoded []byte) bool {
 	var m RawMessage
 	return m.Parse(encoded) == nil && m.mayBeHeld(&k.detected, nil, time.Now().UnixMilli())
 }
 
-// mayFailAfterCommit reports whether an encoded message has a schedule for which the broker may reject a
-// commit that it has stored. A plain delay is no such schedule.
+// mayFailAfterCommit reports whether an encoded message has a schedule that can make the broker reject a
+// commit after storing it. A plain delay cannot do that.
 func (k *connection) mayFailAfterCommit(encoded []byte) bool {
 	var m RawMessage
 	if !k.detected.schedulesAfterCommit() || m.Parse(encoded) != nil {
@@ -51,8 +52,8 @@ func (k *connection) mayFailAfterCommit(encoded []byte) bool {
 	return slices.ContainsFunc(repeatingSchedules[:], func(s schedule) bool { return m.waits(s, now) })
 }
 
-// checkSchedules returns an error if an encoded message has schedules, and the broker serves neither one of
-// them nor the producer's delay. delayed says whether there is such a delay.
+// checkSchedules returns an error if an encoded message has schedules, and the broker serves neither any of
+// these schedules nor the producer's delay. delayed says whether the producer has set a delay.
 func (k *connection) checkSchedules(ctx context.Context, encoded []byte, delayed bool) error {
 	served := k.detected.servesForm(k.peer.Delay)
 	if delayed && (served || k.options.AssumeScheduler) {
@@ -86,8 +87,8 @@ func (k *connection) checkSchedules(ctx context.Context, encoded []byte, delayed
 	return nil
 }
 
-// warnOfDelay logs a delay that the broker does not serve by default. It is not refused, because a
-// setting or a plugin that the Client cannot see may serve it.
+// warnOfDelay logs a delay that the broker does not serve by default. The message is not refused, because the
+// broker may serve the delay through a setting or plugin that the Client cannot see.
 func (k *connection) warnOfDelay(to Destination, form DelayForm) {
 	switch {
 	case k.options.AssumeScheduler:
@@ -120,7 +121,7 @@ func (k *connection) checkScheduler(ctx context.Context) error {
 	return nil
 }
 
-// probeScheduler reports whether ActiveMQ Classic runs its scheduler, which it does not announce.
+// probeScheduler tests whether ActiveMQ Classic runs its scheduler, since the broker does not announce that.
 func (k *connection) probeScheduler() (bool, error) {
 	q, err := k.replies.get(k.ctx, k, k.openReplies)
 	if err != nil {

@@ -25,18 +25,18 @@ const (
 
 const errClientIDInUse = reason("the client id is in use")
 
-// A dialer makes the connections of a Client. One goroutine uses it at a time: that of Dial, and then
-// Client.maintain. Its options and log never change.
+// A dialer makes the connections of a Client. Only one goroutine uses it at a time: first the caller of Dial,
+// and then Client.maintain. Its options and log never change.
 type dialer struct {
 	options      *ClientOptions // with their defaults
 	log          *slog.Logger
 	warnedOfUnit sync.Once // see warnOfUnit
 
-	endpoints  []endpoint.Endpoint // those of the URLs, and then the backups that a broker has named
+	endpoints  []endpoint.Endpoint // the endpoints of the URLs, and then the backups that a broker has named
 	configured int                 // how many are from URLs
 	prefixed   bool                // a path is first tried with rabbitPrefix
 
-	// Of the last connection:
+	// These fields describe the last connection.
 	origin  int               // its index in endpoints, where the next attempt starts
 	reached endpoint.Endpoint // after any redirects
 }
@@ -102,9 +102,9 @@ func (d *dialer) addURL(text string, o *ClientOptions) error {
 	return err
 }
 
-// connect tries each endpoint once, from that of the last connection on. They share the time that ctx
-// has left. The error matches ErrUnauthorized only if all those of the URLs refuse the credentials: a
-// backup is often down.
+// connect tries each endpoint once, starting with the endpoint of the last connection. The endpoints share
+// the time that ctx has left. The error matches ErrUnauthorized only if every endpoint from the URLs refuses
+// the credentials. Backups do not count, because a backup is often down.
 func (d *dialer) connect(ctx context.Context) (*connection, error) {
 	var errs []error
 	unauthorized := 0
@@ -119,7 +119,8 @@ func (d *dialer) connect(ctx context.Context) (*connection, error) {
 		if err == nil {
 			return conn, nil
 		}
-		// The broker that has the client id also has its subscriptions, and takes the credentials.
+		// The broker at which the client id is in use also has its subscriptions, and has accepted the
+		// credentials.
 		if errs = append(errs, err); errors.Is(err, errClientIDInUse) {
 			unauthorized = 0
 			break
@@ -136,7 +137,8 @@ func (d *dialer) connect(ctx context.Context) (*connection, error) {
 	return nil, errors.Join(errs...)
 }
 
-// inconclusive keeps err from matching ErrUnauthorized, where the credentials may yet work elsewhere.
+// inconclusive keeps err from matching ErrUnauthorized. It is for cases in which the credentials may still
+// work elsewhere.
 func inconclusive(err error) error {
 	if errors.Is(err, ErrUnauthorized) {
 		return inconclusiveError{err}
@@ -197,8 +199,8 @@ func redirection(err error) (map[string]any, bool) {
 	return nil, false
 }
 
-// follow returns the endpoint that the broker at from names, or logs and returns why the Client must
-// not go there. Every address that comes from a broker passes through here.
+// follow returns the endpoint that the broker at from has named. If the Client must not go there, follow logs
+// and returns the reason. Every address that comes from a broker passes through here.
 func (d *dialer) follow(from endpoint.Endpoint, info map[string]any) (endpoint.Endpoint, error) {
 	to, err := from.Redirect(info)
 	i := slices.IndexFunc(d.endpoints[:d.configured], to.SameAddress)
@@ -218,8 +220,8 @@ func (d *dialer) follow(from endpoint.Endpoint, info map[string]any) (endpoint.E
 	return endpoint.Endpoint{}, err
 }
 
-// learnBackups replaces the backups by those that the broker of k names. Without a list they stay, as
-// a backup that has taken over sends none.
+// learnBackups replaces the backups with the list that the broker of k has sent. If there is no list, the old
+// backups stay, because a backup that has taken over sends no list.
 func (d *dialer) learnBackups(k *connection) {
 	list, _ := k.amqp.Properties()["failover-server-list"].([]any)
 	if len(list) == 0 {

@@ -51,8 +51,9 @@ func forwardEncoder(ctx context.Context, to Destination, v View) encoder {
 	}
 }
 
-// encode appends m to dst as p sends it to the connection's peer. It refuses what the broker cannot take,
-// and a delay or schedule that it would ignore. It may wait for the test of the scheduler to know that.
+// encode appends m to dst as p sends it to the connection's peer. It refuses a message that the broker cannot
+// take, or whose delay or schedule the broker would ignore. To find that out, encode may wait for the test of
+// the scheduler.
 func (k *connection) encode(ctx context.Context, dst []byte, p Producer, m *Message, now time.Time) ([]byte, Stamp, error) {
 	switch {
 	case m == nil:
@@ -99,9 +100,9 @@ func (k *connection) encode(ctx context.Context, dst []byte, p Producer, m *Mess
 	return b, s, nil
 }
 
-// checkFaults returns an error if the broker would lose an encoded message, deliver it early, or end the link
-// for it. It warns of other faults, once for each kind and connection. So it does of all if the broker has not
-// named its product, and only ClientOptions.Peer does.
+// checkFaults returns an error if the broker would lose an encoded message, deliver it early, or close the
+// link because of it. Other faults get a warning, once for each kind of fault and connection. If the broker
+// has not named its product, so that only ClientOptions.Peer identifies it, every fault gets just a warning.
 func (k *connection) checkFaults(encoded []byte, to Destination, now time.Time) error {
 	var m RawMessage
 	if k.detected.faults() == nil || m.Parse(encoded) != nil {
@@ -150,7 +151,8 @@ func (k *connection) warnOfUnit(p *Producer) {
 	})
 }
 
-// withJMSTypes returns the properties as asJMS converts them, in a copy if it converts any.
+// withJMSTypes returns the properties as asJMS converts them. It copies the slice if any property is
+// converted.
 func withJMSTypes(properties []Entry) []Entry {
 	copied := false
 	for i, p := range properties {
@@ -164,7 +166,8 @@ func withJMSTypes(properties []Entry) []Entry {
 	return properties
 }
 
-// withConvertedTypes makes an error for the type of a property list the types that a Client takes.
+// withConvertedTypes rewrites an error about the type of a property, so that the error lists the types that a
+// Client takes.
 func withConvertedTypes(err error) error {
 	if e, ok := err.(*ValueError); ok && e.Err == errPropertyType {
 		return invalid(e.What, e.Value, "want "+convertedTypes)
@@ -172,8 +175,8 @@ func withConvertedTypes(err error) error {
 	return err
 }
 
-// withClientPeer makes an error for what the peer lacks name the field that a user of a Client can set,
-// instead of one that the Client has set.
+// withClientPeer rewrites an error about a feature that the peer lacks. The new error names
+// ClientOptions.Peer, which the user can set, instead of a field that the Client has set.
 func withClientPeer(err error, field string) error {
 	if e, ok := err.(*ValueError); ok && errors.Is(e, ErrUnsupported) {
 		if why, found := strings.CutSuffix(e.Err.Error(), field); found {

@@ -7,19 +7,20 @@ import (
 	"github.com/Azure/go-amqp"
 )
 
-// A fate is what the Client knows of a message that it was asked to send. Only evidence makes a message
-// sent or not sent. Time and silence are no evidence, so whatever has left without an answer is unknown.
-// sender.decide gives each transfer its fate, once. A transaction's messages share that of its commit.
+// A fate is what the Client knows of a message that it was asked to send. A message counts as sent or not
+// sent only if there is evidence. Time and silence are not evidence, so a message that has left without an
+// answer has an unknown fate. sender.decide gives each transfer its fate, once. The messages of a transaction
+// share the fate of its commit.
 type fate uint8
 
 const (
-	// These are ErrNotSent.
+	// These fates are reported as ErrNotSent.
 	fateKept       fate = iota // nothing has left the process
 	fateRefused                // the peer refused it, and cannot have passed it on
 	fateUnroutable             // RabbitMQ released it, as no queue took it; see client_release.go
 	fateRolledBack             // it was inside a transaction that is not committed
 
-	fateUnknown // ErrOutcomeUnknown: it has left, and none of the others is known to be true
+	fateUnknown // ErrOutcomeUnknown: it has left, and no other fate is known to be true
 	fateSent    // no error: the peer accepted it
 )
 
@@ -44,7 +45,7 @@ func (v verdict) err(to Destination) error {
 		return nil
 	case v.fate == fateUnknown:
 		return outcomeUnknown(v.cause)
-	case v.fate == fateKept && errors.Is(v.cause, ErrNotSent): // it says so itself
+	case v.fate == fateKept && errors.Is(v.cause, ErrNotSent): // the cause already says "not sent"
 		return v.cause
 	}
 	return notSent(to, v.cause)
@@ -60,7 +61,7 @@ func (c *Client) report(to Destination, v verdict) error {
 	return v.err(to)
 }
 
-// A doubtfulRefusal matches ErrNotAccepted, but unlike that not ErrNotSent.
+// A doubtfulRefusal matches ErrNotAccepted. Unlike ErrNotAccepted itself, it does not match ErrNotSent.
 type doubtfulRefusal struct{}
 
 func (doubtfulRefusal) Error() string {

@@ -10,15 +10,18 @@ import (
 	"github.com/amqpjms/amqpjms/internal/transport"
 )
 
-// This file says what it means when RabbitMQ releases a message. Usually no queue is bound to take it. But
-// RabbitMQ also releases a message that it cannot route at all, as after its exchange was deleted, and only
-// then detaches the link with the reason. So a release means "no queue" only once the link has survived it.
+// This file decides what it means when RabbitMQ releases a message. Usually no queue is bound to take the
+// message. But RabbitMQ also releases a message that it cannot route at all, for example because the exchange
+// was deleted, and only afterwards detaches the link with the reason. So a release means "no queue" only once
+// the link has survived the release.
 
-// checkReleases tells whether a sender's link has survived its released messages, until ctx or the link ends.
+// checkReleases finds out whether a sender's link has survived its released messages. It runs until ctx or
+// the link ends.
 //
-// The answer must come from the sender's own session, as RabbitMQ has a process for each. That ignores a flow
-// with echo, but answers attaches and detaches in order. So a second link is attached and detached in turn.
-// It has no address, and so needs no permission and creates nothing.
+// The answer must come from the sender's own session, because RabbitMQ has a process for each session. That
+// process ignores a flow with echo, but answers attaches and detaches in order. So checkReleases alternately
+// attaches and detaches a second link. The second link has no address, so it needs no permission and creates
+// nothing.
 func (k *connection) checkReleases(ctx context.Context, session *amqp.Session, s *sender) {
 	var second *amqp.Sender
 	ask := func(ctx context.Context) (err error) {
@@ -32,7 +35,7 @@ func (k *connection) checkReleases(ctx context.Context, session *amqp.Session, s
 		}
 		return err
 	}
-	_ = s.link.ProveSurvival(ctx, func() error { return k.attach(ctx, ask) }) // the link's end tells those who wait
+	_ = s.link.ProveSurvival(ctx, func() error { return k.attach(ctx, ask) }) // the link's end tells the waiting calls
 	k.dropSender(s)
 }
 
@@ -47,8 +50,9 @@ func (s *sender) confirmRelease(ctx context.Context, t *transport.Transfer, rele
 	return released
 }
 
-// published returns the verdict on a message for which, as in JMS, a topic needs no subscribers. The address
-// of any exchange counts as a topic, but for others than that of JMS's topics a missing binding may be a mistake.
+// published counts an unroutable message to a topic as sent, since a topic in JMS needs no subscribers. The
+// address of any exchange counts as a topic. Unless the exchange is the one for JMS topics, a missing binding
+// may be a mistake, so published logs it.
 func (c *Client) published(ctx context.Context, to Destination, v verdict) verdict {
 	if v.fate != fateUnroutable || !to.Kind.IsTopic() {
 		return v
@@ -61,7 +65,7 @@ func (c *Client) published(ctx context.Context, to Destination, v verdict) verdi
 	return verdict{fate: fateSent}
 }
 
-// maxUnrouted is for how many exchanges a Client logs that they have dropped a message.
+// maxUnrouted is the most exchanges for which a Client logs a dropped message.
 const maxUnrouted = 100
 
 // An exchangeSet holds the names of up to maxUnrouted exchanges. The zero exchangeSet is ready to use.
@@ -70,7 +74,7 @@ type exchangeSet struct {
 	names map[string]bool
 }
 
-// add reports whether the name is new, and there was room for it.
+// add adds a name, and reports whether the name was new and the set had room for it.
 func (s *exchangeSet) add(name string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -37,7 +37,7 @@ func (c *senderCache) holdSender(key senderKey) *sender {
 	return s
 }
 
-// releaseSender ends a hold. A worn sender gets no new users, and closes after its last one.
+// releaseSender ends a hold. A sender whose link is worn gets no new users, and closes after its last user.
 func (c *senderCache) releaseSender(s *sender) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -79,7 +79,7 @@ func (c *senderCache) evictSender() bool {
 	return c.closeIdleSender()
 }
 
-// closeSenders closes the idle senders now, and each other one when its last hold ends.
+// closeSenders closes the idle senders now, and each other sender when its last hold ends.
 func (c *senderCache) closeSenders() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -23,8 +23,8 @@ func (k *connection) sourceKind(l *transport.Link) sourceKind {
 	return rabbitSourceKind(version, offer.DistributionMode, offer.Capabilities)
 }
 
-// ended goes back to the oldest unsettled message of a link that has ended with err. If the stream was
-// deleted, one that takes its name counts from 0 again.
+// ended moves the position back to the oldest unsettled message of a link that has ended with err. If the
+// stream was deleted, the position becomes 0, where a new stream of that name starts.
 func (p *streamPosition) ended(err error) {
 	if p == nil {
 		return
@@ -40,8 +40,8 @@ func (p *streamPosition) ended(err error) {
 	}
 }
 
-// resuming returns a ConsumeOptions.Link that calls adjust, which may be nil, and then adds the position
-// unless the link has an offset already.
+// resuming returns a function for ConsumeOptions.Link. The function calls adjust, which may be nil, and then
+// adds the position unless the link has an offset already.
 func (p *streamPosition) resuming(adjust func(*amqp.ReceiverOptions)) func(*amqp.ReceiverOptions) {
 	return func(o *amqp.ReceiverOptions) {
 		if adjust != nil {

@@ -11,13 +11,14 @@ import (
 	"github.com/amqpjms/amqpjms/internal/throttle"
 )
 
-// growAfter is the number of commits after which a small destination is offered twice as much again.
+// growAfter is the number of commits after which the limit for a destination with little room is doubled.
 const growAfter = 100
 
-// A tightness holds what earlier transactions have shown of a destination's room. It is zero for most.
+// A tightness holds what earlier transactions have shown about a destination's room. It is zero for most
+// destinations.
 type tightness struct {
 	blocked   bool // at the last try
-	contested bool // another transaction may have taken the room, so the next one runs by itself
+	contested bool // another transaction may have taken the room, so the next transaction runs alone
 	room      int  // how many bytes the outputs of several units may have together; 0 for no limit
 	commits   int  // since room last changed
 }
@@ -57,13 +58,14 @@ func (c *committer) noteCommitted(routes []*txRoute) {
 
 // blame fails the units whose outputs have failed on a route, but drops replies that nobody waits for.
 //
-// A failure after the destination has taken an output of another unit proves nothing, as uncommitted
-// messages can fill a queue. From there on the units are crowded out, which keeps their order, and later
-// transactions send less there. Other failures count against their unit only with evidence; see isFault.
+// A failure proves nothing if the destination has already taken an output of another unit, because
+// uncommitted messages can fill a queue. The failed unit and all later units are then crowded out: they wait
+// for another transaction, which keeps their order. Later transactions send less to that destination. Other
+// failures count against their unit only with evidence; see isFault.
 func (c *committer) blame(ctx context.Context, r *txRoute) {
 	to, tight := r.to, c.destinations[r.to]
-	var taken *txUnit // the first of which the destination took an output
-	var bytes int     // that it took
+	var taken *txUnit // the first unit from which the destination took an output
+	var bytes int     // that the destination took
 	crowded := false
 	tight.contested = false
 	for i, v := range r.verdicts {
@@ -96,8 +98,9 @@ func (c *committer) blame(ctx context.Context, r *txRoute) {
 	c.setTightness(to, tight)
 }
 
-// isFault reports whether an error shows that the destination does not take an output. It does not if it
-// rests on time alone, or if the messages of the Client's other transactions may have taken the room.
+// isFault reports whether an error proves that the destination does not take an output. An error proves
+// nothing if it rests on time alone, or if the messages of the Client's other transactions may have taken the
+// room. A failure without such proof is retried, and does not count toward Attempts.
 func (r *txRoute) isFault(err error) bool {
 	k := r.lane.conn
 	return !r.unproven && !k.isRoomBack(err) && !(k.lacksRoom(err) && r.shared.Load())
@@ -138,13 +141,13 @@ func (r *txRoute) noteDoubts() {
 func (c *committer) dropReplies(ctx context.Context, u *txUnit, to Destination, v verdict) {
 	c.client.logDroppedReply(ctx, to, c.client.report(to, v))
 	u.outputs = slices.DeleteFunc(u.outputs, func(o output) bool { return o.reply && o.to == to })
-	if u.input != nil { // for the next transaction, if it is crowded out of this one
+	if u.input != nil { // for the next transaction, in case the unit is crowded out
 		u.input.outputs = u.outputs
 	}
 }
 
-// noteRequester records the result of a reply to a temporary destination, and reports whether that is
-// stuck by the rule of [Client.Reply].
+// noteRequester records the result of a reply to a temporary destination, and reports whether the destination
+// is stuck by the rule of [Client.Reply].
 func (c *committer) noteRequester(o output, result throttle.Result) (stuck bool) {
 	return o.reply && o.to.Kind.IsTemporary() && c.conn.requesters.Note(o.to, result)
 }

@@ -11,27 +11,29 @@ import (
 	"github.com/amqpjms/amqpjms/internal/throttle"
 )
 
-// A txUnit is work that is committed whole or not at all: that of Transact, or of one handled message.
+// A txUnit is work that is committed whole or not at all: the work of a call of Transact, or of one handled
+// message.
 type txUnit struct {
 	outputs []output
 	input   *work // nil for Transact
 
-	// err says why the unit is left out. After errCrowdedOut it only needs another transaction. An error
-	// that matches errBlameless is not known to be its own fault.
+	// err says why the unit is left out. After errCrowdedOut the unit only needs another transaction. An
+	// error that matches errBlameless is not known to be the unit's fault.
 	err     error
 	inDoubt bool // an output may have arrived although it was rolled back
 }
 
-// mayFailLate reports whether the broker may reject a commit of the unit after it has stored that.
+// mayFailLate reports whether the broker may reject a commit of the unit after storing the commit.
 func (u *txUnit) mayFailLate() bool {
 	return slices.ContainsFunc(u.outputs, func(o output) bool { return o.failsLate })
 }
 
-// A committer runs transactions on a connection, one at a time. Each has these steps:
+// A committer commits work on a connection, one transaction after another. While a transaction is open,
+// lane.ping may declare a second transaction, which stays empty. Each transaction with work has these steps:
 //
 //  1. Claim a lane, and attach its coordinator and a sender for each destination (client_tx_lane.go).
 //  2. Declare, and send the outputs (client_tx_route.go).
-//  3. If one is refused or blocked, roll back, and start again without its unit (client_tx_blame.go).
+//  3. If an output is refused or blocked, roll back, and start again without its unit (client_tx_blame.go).
 //     No input is accepted yet, so the broker redelivers none.
 //  4. Accept the inputs, and commit.
 type committer struct {
@@ -41,8 +43,8 @@ type committer struct {
 	destinations map[Destination]tightness
 }
 
-// commit commits the units together, except for those whose err it sets. Its verdict is that on the
-// others. accept is nil for Transact.
+// commit commits the units together. It sets the err of each unit that it leaves out, and returns the verdict
+// on the other units. accept is nil for Transact.
 func (c *committer) commit(ctx context.Context, units []*txUnit, accept acceptor) verdict {
 	v := c.commitRest(ctx, slices.Clone(units), accept)
 	for _, u := range units {
@@ -64,7 +66,7 @@ func (u *txUnit) fateIn(v verdict) fate {
 	return fateRolledBack
 }
 
-// commitRest tries transactions, each without the units that have failed in the one before.
+// commitRest tries transactions, each without the units that have failed in the previous transaction.
 func (c *committer) commitRest(ctx context.Context, rest []*txUnit, accept acceptor) verdict {
 	start := time.Now()
 	for renewed := false; len(rest) > 0; rest = slices.DeleteFunc(rest, func(u *txUnit) bool { return u.err != nil }) {
@@ -80,7 +82,7 @@ func (c *committer) commitRest(ctx context.Context, rest []*txUnit, accept accep
 		case wide.sessions > 2: // or else no transaction with an output could ever run
 			rest[0].err = v.cause
 		case repeatable && !renewed && (errors.Is(v.cause, errLinkEnded) || v.cause == nil && linkEnded):
-			renewed = true // if an output has ended the link, sending singly shows which
+			renewed = true // if an output has ended the link, sending singly shows which output
 		case v.cause != nil || len(failed) == 0:
 			return v
 		case repeatable && slices.ContainsFunc(failed, (*txRoute).onlyWaited) && time.Since(start) < blockedAfter:
@@ -93,8 +95,8 @@ func (c *committer) commitRest(ctx context.Context, rest []*txUnit, accept accep
 	return verdict{fate: fateSent}
 }
 
-// try runs one transaction. If it returns routes, they have failed, and nothing is committed. The verdict
-// then has a cause only if the transaction has failed as a whole.
+// try runs one transaction. If it returns routes, those routes have failed, and nothing is committed. The
+// verdict then has a cause only if the transaction has failed as a whole.
 func (c *committer) try(ctx context.Context, units []*txUnit, accept acceptor, singly bool) (failed []*txRoute, v verdict) {
 	k, routes := c.conn, routesOf(units)
 	l, err := c.claimLane(ctx, routes)
@@ -146,8 +148,8 @@ func (c *committer) try(ctx context.Context, units []*txUnit, accept acceptor, s
 	return failed, v
 }
 
-// claimLane is that of the connection, but does not hold up the end of ConsumeTx. For a contested
-// destination no other transaction runs meanwhile.
+// claimLane is like connection.claimLane, but does not hold up the end of ConsumeTx. If a destination is
+// contested, no other lane runs a transaction meanwhile.
 func (c *committer) claimLane(ctx context.Context, routes []*txRoute) (*lane, error) {
 	use := throttle.Transaction
 	if slices.ContainsFunc(routes, func(r *txRoute) bool { return c.destinations[r.to].contested }) {

@@ -2,7 +2,7 @@ package amqpjms
 
 import "context"
 
-// fullTxBytes is the size from which a transaction takes no work of further handlers.
+// fullTxBytes is the size at which a transaction stops taking the work of further handlers.
 const fullTxBytes = 4 << 20
 
 // An inputCommitter is the workCommitter of one attach of ConsumeTx.

@@ -8,28 +8,28 @@ import (
 // maxHistory bounds the memory for messages that never come back.
 const maxHistory = 10_000
 
-// A commitHistory remembers the messages of refused commits over the attaches of one ConsumeTx. They are
-// committed singly from then on, which shows the one that the broker refuses.
+// A commitHistory remembers the messages of refused commits, across the attaches of one ConsumeTx. From then
+// on each of these messages is committed alone, which shows which message the broker refuses.
 //
-// Each refusal ends the run, so it also keeps the attempts of the other messages for the next one.
-// Otherwise a few refused messages would have them all start again and again.
+// Each refusal ends the run, so the history also keeps the other messages' counts of attempts for the next
+// run. Otherwise a few refused messages would reset all those counts again and again.
 type commitHistory struct {
 	mu       sync.Mutex
 	attach   int  // counts the runs
-	refused  bool // a commit of this run
+	refused  bool // a commit of this run was refused
 	messages map[uint64]refusedCommit
 	attempts map[uint64]pastAttempts
 }
 
 type pastAttempts struct {
 	count  int
-	attach int // the last in which a message had them
+	attach int // the last attach in which a message had these attempts
 }
 
 type refusedCommit struct {
-	retries int   // attempts so far, except that of err
+	retries int   // attempts so far, except the attempt that ended with err
 	err     error // of a commit of this message alone
-	attach  int   // the last in which a message was given err
+	attach  int   // the last attach in which a message was given err
 }
 
 func (h *commitHistory) has(w *work) bool {
@@ -61,9 +61,9 @@ func (h *commitHistory) attempted(w *work) {
 	h.attempts[w.sum] = pastAttempts{w.retries + 1, h.attach}
 }
 
-// recall gives a message its earlier attempts. One that was refused alone starts with that failure, so
-// that it counts too. Of several with the same bytes only one does, and none if a first commit may have
-// taken the right one.
+// recall gives a message its earlier attempts. A message whose commit was refused while it was alone starts
+// with that failure, so that the failure counts too. Of several messages with the same bytes, only one gets
+// the failure. None gets it if a first commit may have taken the message that failed.
 func (h *commitHistory) recall(w *work) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -79,8 +79,8 @@ func (h *commitHistory) recall(w *work) {
 	h.messages[w.sum] = r
 }
 
-// forget drops the attempts of a message that is settled outside a transaction. It must reach the handler
-// if it comes again.
+// forget drops the attempts of a message that is settled outside a transaction. If the message comes again,
+// it must reach the handler.
 func (h *commitHistory) forget(w *work) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -110,7 +110,7 @@ func (h *commitHistory) note(units []*txUnit, err error) {
 			if u.mayFailLate() && errors.Is(err, ErrNotAccepted) { // each retry would duplicate its other outputs
 				now.err = Permanent(err)
 			}
-			if last := h.messages[u.input.sum]; last.err != nil { // perhaps of another with the same bytes
+			if last := h.messages[u.input.sum]; last.err != nil { // perhaps of another message with the same bytes
 				now.retries = max(now.retries, last.retries+1)
 			}
 			h.messages[u.input.sum] = now

@@ -10,11 +10,11 @@ import (
 	"time"
 )
 
-// How long a destination may take nothing, while the broker answers other questions.
+// These constants say how long a destination may take nothing, while the broker answers other questions.
 const (
 	blockedAfter      = 5 * time.Second
 	stillBlockedAfter = time.Second            // if it was blocked the last time too
-	crowdedAfter      = 250 * time.Millisecond // if it has the outputs of another unit, so that none is blamed
+	crowdedAfter      = 250 * time.Millisecond // if it has the outputs of another unit, so that no unit is blamed
 	timePerMiB        = time.Second            // in addition, for a large message
 	lookEvery         = 50 * time.Millisecond
 )
@@ -28,7 +28,7 @@ type txRoute struct {
 	sender   *sender
 	outputs  []output
 	units    []*txUnit // of each output
-	verdicts []verdict // likewise; zero for one that was not started
+	verdicts []verdict // likewise; zero for an output that was not started
 	broken   bool      // its link cannot be used again
 	unproven bool      // it has failed by time alone, so the network may be to blame
 
@@ -50,7 +50,7 @@ func routesOf(units []*txUnit) (routes []*txRoute) {
 	return routes
 }
 
-// eachRoute takes a step on all routes at once, and returns those on which it failed.
+// eachRoute runs a step on all routes at once, and returns the routes on which the step failed.
 func eachRoute(routes []*txRoute, step func(*txRoute)) []*txRoute {
 	var wg sync.WaitGroup
 	for _, r := range routes {
@@ -85,8 +85,8 @@ func (r *txRoute) attach(ctx context.Context) {
 	}
 }
 
-// send transfers the outputs, unless the destination takes none for longer than patience. With singly,
-// each waits for the outcome of the one before.
+// send transfers the outputs, and gives up if the destination takes nothing for longer than patience. With
+// singly, each output waits for the outcome of the previous output.
 func (r *txRoute) send(ctx context.Context, patience time.Duration, singly bool) {
 	routes := &r.lane.conn.routes
 	routes.add(r)
@@ -109,7 +109,7 @@ func (r *txRoute) send(ctx context.Context, patience time.Duration, singly bool)
 				r.verdicts[later].cause = v.cause
 			}
 			r.unproven = v.cause != errBlocked && v.cause != errCrowdedOut
-		case r.broken && endsLink(v.cause): // only the first is to blame for the end of a link
+		case r.broken && endsLink(v.cause): // only the first output is to blame for the end of a link
 			v.cause = nil
 		default:
 			r.broken = r.broken || endsLink(v.cause) || sending.Err() != nil || v.fate == fateUnknown
@@ -131,9 +131,9 @@ func (r *txRoute) send(ctx context.Context, patience time.Duration, singly bool)
 	}
 }
 
-// awaitBlock returns errBlocked once the destination has taken neither an output nor a frame for a time.
-// If it has the outputs of another unit, the time is shorter and the error is errCrowdedOut. Any other error
-// says why neither can be known.
+// awaitBlock returns errBlocked once the destination has taken neither an output nor a frame for a time. If
+// the destination has the outputs of another unit, the time is shorter and the error is errCrowdedOut. Any
+// other error says why awaitBlock cannot tell whether the destination is blocked.
 func (r *txRoute) awaitBlock(ctx context.Context, patience time.Duration) error {
 	for {
 		taken := r.taken.Load()
@@ -154,9 +154,9 @@ func (r *txRoute) awaitBlock(ctx context.Context, patience time.Duration) error 
 	}
 }
 
-// staysSilent reports whether nothing moves for a time, although the broker could have answered. A ping
-// near the start shows that it has got what it is to answer. One at the end shows that no answer is still
-// on its way. So on a network that is slow or stalls, this takes longer but is never wrong.
+// staysSilent reports whether nothing moves for a time, although the broker could have answered. A ping near
+// the start shows that the broker has received what it should answer. A ping at the end shows that no answer
+// is still on its way. So on a network that is slow or stalls, staysSilent takes longer but is never wrong.
 func (l *lane) staysSilent(ctx context.Context, d time.Duration, moved func() bool) (bool, error) {
 	const untilFirst = 2 * lookEvery
 	for _, wait := range [...]time.Duration{untilFirst + 2*l.conn.roundTrip, d - untilFirst} {
@@ -188,7 +188,7 @@ func watch(ctx context.Context, f func(context.Context)) (stop func()) {
 	}
 }
 
-// A routeTable has the routes of a connection's open transactions, to tell which of them may have been in
+// A routeTable holds the routes of a connection's open transactions, to tell which routes may have been in
 // each other's way. The zero routeTable is ready to use.
 type routeTable struct {
 	mu     sync.Mutex
@@ -205,7 +205,7 @@ func (t *routeTable) add(r *txRoute) {
 	t.routes[r.to] = append(t.routes[r.to], r)
 }
 
-// noteTaken tells the other routes to a destination that it has a message of r.
+// noteTaken tells the other routes to r's destination that the destination has taken a message of r.
 func (t *routeTable) noteTaken(r *txRoute) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -16,20 +16,20 @@ import (
 // minute after which brokers drop a silent connection.
 const takeBackLimit = 75 * time.Second
 
-// A lostLink is an earlier link of a consumer. Until the broker has let go of it, it keeps that link's
-// messages, fills its credit with more, and tells the next link that it has none.
+// A lostLink is an earlier link of a consumer. Until the broker has let go of the lost link, the broker keeps
+// that link's messages, uses the link's credit for more messages, and tells the next link that it has none.
 type lostLink struct {
 	link        *transport.Link
 	source      sourceKey
 	seed        maphash.Seed      // of the fingerprints in its identities
-	held        map[identity]bool // those that have not come back
-	lastSettled identity          // if any outcome was lost, this one was
-	until       time.Time         // after that, another consumer is assumed to have them
-	locked      bool              // they stay away even if the broker has confirmed the end of the link
+	held        map[identity]bool // messages that have not come back
+	lastSettled identity          // if any outcome was lost, this message's outcome was lost too
+	until       time.Time         // after this time, another consumer is assumed to have the messages
+	locked      bool              // the messages stay away even if the broker has confirmed the end of the link
 }
 
-// isBack notes an arrival, and reports whether the broker has taken back the link's messages. One that
-// returns shows that, unless it may be new: then all must return.
+// isBack notes an arrival, and reports whether the broker has taken back the link's messages. One returned
+// message is enough to show that. But if the message may be new, all the link's messages must return.
 func (l lostLink) isBack(w *work) bool {
 	who := identify(w)
 	if who.id.IsZero() {
@@ -49,7 +49,7 @@ func (l lostLink) wait() time.Duration {
 }
 
 // lostLinks holds the links of a Client whose messages are expected back. A call with UntilEmpty waits for
-// those of its source, whichever call has lost them. A nil *lostLinks has none.
+// the links of its source, whichever call has lost them. A nil *lostLinks has no links.
 type lostLinks struct {
 	count atomic.Int32 // of links, so that most messages need no lock
 	mu    sync.Mutex
@@ -74,7 +74,7 @@ func (s *lostLinks) remove(done func(lostLink) bool) {
 	s.count.Store(int32(len(s.links)))
 }
 
-// prune forgets the links that are no longer waited for, which keep their connections in memory.
+// prune forgets the links that are no longer waited for, since they keep their connections in memory.
 func (s *lostLinks) prune() { s.remove(func(lostLink) bool { return false }) }
 
 // arrived notes a message from a source.
@@ -97,8 +97,9 @@ func (s *lostLinks) wait(from sourceKey) (longest time.Duration) {
 	return longest
 }
 
-// watchLoss tells later runs what this one had, as the broker may not have let go of its link. rest has left
-// the queue, and expected says that messages were on their way back. r.mu is held.
+// watchLoss tells later runs which messages this run had, since the broker may not have let go of the run's
+// link. rest holds the messages that have left the queue, and expected says that messages were on their way
+// back. r.mu is held.
 func (r *workRun) watchLoss(rest []*work, expected bool) {
 	if r.lostLinks == nil || r.policy.preSettled() {
 		return // nothing comes back
@@ -106,13 +107,13 @@ func (r *workRun) watchLoss(rest []*work, expected bool) {
 	l := lostLink{link: r.transport, source: r.source, seed: r.tally.seed, held: map[identity]bool{}, until: time.Now().Add(takeBackLimit)}
 	if e := r.empty; e != nil {
 		if r.credit <= 0 && len(e.held) == 0 && e.lastSettled == (identity{}) && !expected {
-			return // it has no message, and can get none
+			return // the link has no message, and can get none
 		}
 		for _, who := range e.held {
 			l.held[who] = true
 		}
 		l.lastSettled = e.lastSettled
-	} else { // it has not identified its messages as they came, which costs time
+	} else { // the run has not identified its messages as they came, which costs time
 		for _, w := range rest {
 			l.held[identify(w)] = true
 		}
@@ -135,8 +136,8 @@ func (c *Consumer) sourceKey() sourceKey {
 	return sourceKey{address, c.Subscription}
 }
 
-// endsWithLink reports whether the consumer's messages are dropped when its link ends. ADDRESS::QUEUE
-// names one of Artemis's queues, which stays.
+// endsWithLink reports whether the consumer's messages are dropped when its link ends. An address of the form
+// ADDRESS::QUEUE names a queue of Artemis, which outlasts the link.
 func (c *Consumer) endsWithLink() bool {
 	d := c.Destination
 	return d.Kind.IsTopic() && c.Subscription == "" && !strings.Contains(cmp.Or(d.Address, d.Name), "::")

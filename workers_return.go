@@ -14,14 +14,15 @@ const (
 	paceStep  = 25 * time.Millisecond
 	paceLimit = 10 * time.Second
 
-	// returnLimit is how long a run expects a returned message. The broker may have dropped it, or
-	// given it to another consumer.
+	// returnLimit is how long a run expects a returned message to come back. The broker may have dropped the
+	// message, or given it to another consumer.
 	returnLimit = 3 * time.Second
 )
 
-// pace returns how long to hold a message before it returns to the broker. If its group goes on without
-// it, a step is at least as long as its last attempt, or a few such messages would keep a slow handler
-// from all others. One that is handed back never waits long, as another consumer may be ready for it.
+// pace returns how long to hold a message before it returns to the broker. If the message's group goes on
+// without it, a step is at least as long as the message's last attempt. Otherwise a few such messages would
+// keep a slow handler from all other messages. A message that is handed back never waits long, since another
+// consumer may be ready for it.
 func (r *workRun) pace(w *work) time.Duration {
 	step := paceStep
 	if r.givesUp {
@@ -48,13 +49,15 @@ type absence struct {
 	timer   *time.Timer
 }
 
-// holdsGroup reports whether the later messages of its group must not overtake one that returns.
+// holdsGroup reports whether the later messages of w's group must not overtake w when w returns to the
+// broker.
 func (r *workRun) holdsGroup(w *work) bool {
 	return !w.key.IsZero() && !r.givesUp && w.decision.step != stepSkip
 }
 
-// giveBack is conclude for a message that may come back. If it holds its group, the later messages
-// return with it, or wait for it where that would use up their deliveries.
+// giveBack is like conclude, but for a message that may come back. If the message holds its group, the
+// group's later messages return with it. Where returning would use up their deliveries, they wait for the
+// message instead.
 func (r *workRun) giveBack(j *job) *job {
 	w := j.part[0]
 	returning := []*work{w}
@@ -82,8 +85,8 @@ func (r *workRun) giveBack(j *job) *job {
 	return r.proceed()
 }
 
-// giveBackAlone is giveBack for a message that has left the queue to be paced. It needs no handler. r.mu
-// is held.
+// giveBackAlone is like giveBack, but for a message that has left the queue to be paced. It needs no handler.
+// r.mu is held.
 func (r *workRun) giveBackAlone(j *job) {
 	r.expect(j.part[0], nil)
 	r.move(stateHandling, j.part...)
@@ -102,7 +105,8 @@ func (r *workRun) expect(w *work, place *job) {
 	sum, a := w.sum, &absence{returns: w.returns + 1, wanted: w.decision == handBack(), place: place}
 	r.absent[sum] = append(r.absent[sum], a)
 	a.timer = r.after(returnLimit, func() {
-		// Without credit it cannot come back. Held bounds the memory for those that never will.
+		// Without credit the message cannot come back. Held bounds the memory for messages that never come
+		// back.
 		if r.givesUp && r.credit <= 0 && len(r.absent) <= r.Held && slices.Contains(r.absent[sum], a) {
 			a.timer.Reset(returnLimit)
 		} else if r.forget(sum, a) && place != nil {
@@ -156,8 +160,8 @@ func (r *workRun) enqueue(w *work) {
 	r.queue.add(w)
 }
 
-// fingerprint identifies a message over its deliveries by parts that brokers must not change
-// [amqp 3.2]. The id is not enough, as it may be missing or the same in many messages.
+// fingerprint identifies a message across its deliveries, by the parts that brokers must not change [amqp
+// 3.2]. The id is not enough, since it may be missing or the same in many messages.
 func fingerprint(seed maphash.Seed, v View) uint64 {
 	if v.raw != nil {
 		return hashBytes(seed, v.raw.Properties, v.raw.ApplicationProperties, v.raw.Body)

@@ -45,7 +45,7 @@ func (s workState) leadsTo(next workState) bool {
 // errWrongMove ends a run that has lost track of a message. Its messages then return to the broker.
 const errWrongMove = reason("workers: internal error, please report it")
 
-// workCounts count the messages of a run. Only move changes them.
+// workCounts holds the counts of a run's messages. Only move changes the counts.
 type workCounts struct {
 	in          [stateSettled]int // by state
 	held, bytes int

@@ -8,12 +8,13 @@ import (
 // stallLimit is how long a full run may settle nothing before it counts as stalled.
 const stallLimit = 30 * time.Second
 
-// describe returns how many messages the run holds, how long its oldest handler has run, and an error if
-// it is stalled or has lost its link.
+// describe returns how many messages the run holds and how long its oldest handler has run. It returns an
+// error if the run is stalled or has lost its link. A slow handler and a single message that keeps failing
+// are not a stall, unless another handler is free and no more messages can be held.
 func (r *workRun) describe() (held int, busy time.Duration, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock() // not unlock, which may log
-	working := false    // on a first attempt, which may be slow, while at most one other has failed
+	working := false    // a handler is on a first attempt, which may be slow, and at most one message has failed
 	for j := range r.running {
 		busy = max(busy, time.Since(j.since))
 		working = working || j.works[0].pauses == 0 && r.setbacks <= 1

@@ -34,10 +34,10 @@ func (r *workRun) handleRest(grace context.Context) {
 	empty := func() bool { return r.held == 0 }
 	r.awaitState(grace, empty)
 	r.stopReceiving()
-	r.awaitState(grace, empty) // for those that arrived last
+	r.awaitState(grace, empty) // for the messages that arrived last
 }
 
-// finish lets no more handlers start. The first reason counts. r.mu is held.
+// finish keeps further handlers from starting. Only the first reason is kept. r.mu is held.
 func (r *workRun) finish(why error) {
 	if r.end != nil {
 		return
@@ -108,8 +108,8 @@ func (r *workRun) releaseRest(ctx context.Context) error {
 	return end
 }
 
-// awaitCalls waits for the handlers and their reports, and reports whether all have returned before the end
-// of ctx.
+// awaitCalls waits for the handlers and their reports, and reports whether all of them have returned before
+// ctx ends.
 func (r *workRun) awaitCalls(ctx context.Context) bool {
 	return await(ctx, &r.handlers) && r.awaitReports(ctx) == 0
 }

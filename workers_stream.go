@@ -2,19 +2,21 @@ package amqpjms
 
 import "sync"
 
-// A streamPosition remembers, for one call of Consume, where to go on in a stream of RabbitMQ. The broker
-// does not: it redelivers nothing, and starts each link at the end. If the source turns out to be a queue with
-// a copy from a stream, that ignores the filter.
+// A streamPosition remembers, for one call of Consume, where to continue in a RabbitMQ stream. The broker
+// keeps no position: it redelivers nothing, and starts each link at the end of the stream. If the source
+// turns out to be a queue that has a copy of a stream's message, the queue ignores the filter for the
+// position.
 //
 // A nil *streamPosition notes nothing.
 type streamPosition struct {
 	mu        sync.Mutex
 	known     bool
-	next      int64           // after the last message of the link, or where that started
+	next      int64           // after the last message of the link, or where the link started
 	unsettled map[*work]int64 // the offsets of the link's messages that must come again if it is lost
 }
 
-// arrived notes a message. One whose offset cannot be read comes no earlier than the next.
+// arrived notes a message. A message whose offset cannot be read gets the next offset, which is the earliest
+// that it can have.
 func (p *streamPosition) arrived(w *work, preSettled bool) {
 	if p == nil {
 		return

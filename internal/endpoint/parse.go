@@ -25,6 +25,9 @@ const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 
 // Parse returns the endpoints, at least one, of a URL, a list of URLs or hosts, Qpid JMS's
 // failover:(URL,URL), or a connection string of Azure Service Bus.
+//
+// Spaces around a URL, a byte order mark before it and the case of its scheme do not matter. Quotes around a
+// URL, and escapes such as the \: of a properties file, get an error that names them.
 func Parse(text string) ([]Endpoint, error) {
 	all, err := parse(text)
 	if err != nil {

@@ -146,6 +146,7 @@ func (w *Window) Size(l Load) int {
 }
 
 // Limit returns the largest size that the count and the bytes of messages allow, and the broker's locks.
+// Whatever the bytes, each handler can have one message or batch.
 func (w *Window) Limit(l Load) int {
 	if w.fixed {
 		return w.most
@@ -170,7 +171,8 @@ func (w *Window) TopsUp(l Load) bool {
 // Issued notes that the consumer issues credit while it has so much unused.
 func (w *Window) Issued(unused int) { w.toppedUp = unused > 0 }
 
-// Careful reports whether messages are taken one by one.
+// Careful reports whether messages are taken one by one. The care with which a consumer starts ends when a
+// message has a lower delivery count than Suspect, or after CareLimit.
 func (w *Window) Careful() bool { return w.careful || w.nearLimit() }
 
 func (w *Window) nearLimit() bool { return w.link.CountsReleases && w.last.Delivery >= nearLimit }
@@ -241,8 +243,10 @@ func (w *Window) Arrived(a Arrival) {
 	}
 }
 
-// Succeeded notes that a call of a handler has succeeded. The reserve has whole batches, or the rest of
-// one would start by itself as soon as a handler is free.
+// Succeeded notes that a call of a handler has succeeded. The reserve aims at as many messages as the
+// handlers finish in 100 ms and a round trip. It starts empty, and grows by one message or batch with each
+// successful call. The reserve has whole batches, or the rest of a batch would start by itself as soon as a
+// handler is free.
 func (w *Window) Succeeded(took time.Duration) {
 	w.took, w.fruitless = average(w.took, max(took, 1)), 0
 	enough := time.Duration(w.handlers) * (horizon + w.link.RoundTrip) / w.took
@@ -252,7 +256,8 @@ func (w *Window) Succeeded(took time.Duration) {
 	w.reserve = min(w.reserve+w.batch, int(min(enough, time.Duration(w.most/w.batch)))*w.batch)
 }
 
-// Widen doubles how far the consumer may read while a handler is idle.
+// Widen doubles how far the consumer may read while a handler is idle. The consumer calls it every
+// WidenEvery, and at once when reading past has found work that succeeds.
 func (w *Window) Widen() { w.past = min(2*w.past+w.base, w.most) }
 
 // average adds a sample to a moving average, which is 0 before the first.
