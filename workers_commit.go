@@ -14,20 +14,23 @@ type workCommitter interface {
 	// recall adds what earlier runs know of a new message.
 	recall(*work)
 
-	// commitFirst commits the first messages, as many as may share a transaction. It returns for each of them why
-	// it was left out, or nil. After an error the transaction has failed, or its outcome is unknown.
+	// commitFirst commits the first messages, as many as may share a transaction. For each of these messages
+	// it returns why the message was left out, or nil. After an error the transaction has failed, or its
+	// outcome is unknown.
 	commitFirst(context.Context, []*work, acceptor) (leftOut []error, _ error)
 }
 
 // An acceptor accepts the inputs of a transaction.
 type acceptor func(context.Context, transport.TxnID, []*work) error
 
-// workCommits is the part of a run that feeds its workCommitter. A job whose handler has succeeded frees the
-// handler, keeps its group, and waits here. One goroutine commits all that wait, again and again. So no two
-// transactions have acceptances at the same time: with each commit, ActiveMQ Classic would take every pending
-// acceptance of the link, whichever transaction it is in. The run's lock guards it.
+// workCommits is the part of a run that feeds its workCommitter. The run's lock guards it.
+//
+// A job whose handler has succeeded frees the handler, keeps its group, and waits here. A single goroutine
+// repeatedly commits all waiting jobs, so no two transactions have acceptances at the same time. That matters
+// because at each commit ActiveMQ Classic takes every pending acceptance of the link, whichever transaction
+// the acceptance is in.
 type workCommits struct {
-	toCommit  []*job // includes those of the current transaction, so the goroutine runs while there are any
+	toCommit  []*job // includes the jobs of the current transaction, so the goroutine runs while there are any
 	commitErr error  // only a new attach shows what remains after a failed commit
 }
 
@@ -36,13 +39,14 @@ type output struct {
 	to        Destination
 	encoded   []byte
 	reply     bool // it is dropped if the requester has left
-	failsLate bool // the broker may reject its commit after it has stored that
+	failsLate bool // the broker may reject the commit after storing it
 }
 
-// errCommitRefused marks the error of a commit that the broker did not want.
+// errCommitRefused marks the error of a commit that the broker refused.
 const errCommitRefused = reason("the broker refused the commit")
 
-// errBlameless marks a failure that is not known to be the message's own. It does not count as an attempt.
+// errBlameless marks a failure that is not known to be the message's fault. Such a failure does not count as
+// an attempt.
 const errBlameless = reason("the message may not be at fault")
 
 // errCrowdedOut leaves out a message that only needs another transaction.
@@ -64,8 +68,8 @@ func (r *workRun) awaitCommit(j *job) *job {
 	return r.proceed()
 }
 
-// commitAll commits until no job waits for that. It starts with the job that has started it, so that what
-// shares a transaction does not depend on when the goroutine gets to run.
+// commitAll commits until no job waits for a commit. The first transaction has only the job that started the
+// goroutine, so that which jobs share a transaction does not depend on when the goroutine gets to run.
 func (r *workRun) commitAll() {
 	r.mu.Lock()
 	defer r.unlock()
@@ -84,7 +88,8 @@ func (r *workRun) commitAll() {
 	}
 }
 
-// commitFirst runs one transaction, and ends the run if that fails. r.mu is held, except during the transaction.
+// commitFirst runs one transaction, and ends the run if the transaction fails. r.mu is held, except during
+// the transaction.
 func (r *workRun) commitFirst(jobs []*job) (leftOut []error) {
 	if r.commitErr != nil {
 		return make([]error, len(jobs))
@@ -116,7 +121,7 @@ func (r *workRun) committed(j *job, err error) {
 	r.dismiss(j)
 }
 
-// acceptInputs accepts messages in a transaction. After an error, that must not be committed.
+// acceptInputs accepts messages in a transaction. After an error, the transaction must not be committed.
 func (r *workRun) acceptInputs(ctx context.Context, id transport.TxnID, inputs []*work) error {
 	r.transport.Enlist(id)
 	err := r.settle(ctx, inputs)

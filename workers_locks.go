@@ -3,19 +3,22 @@ package amqpjms
 import "time"
 
 const (
-	// checkShedEvery is how often a run looks whether the broker has taken back its credit.
+	// checkShedEvery is how often a run checks whether the broker has answered the drain that takes back the
+	// credit.
 	checkShedEvery = 50 * time.Millisecond
 
-	// lockSlack is how long a broker may take to offer a message again whose lock has ended.
+	// lockSlack is how long a broker may take to offer a message again after the message's lock has ended.
 	lockSlack = 15 * time.Second
 )
 
-// A lockWatch is the part of a run for a peer that locks messages for a fixed time; see
-// Peer.locksMessages. The run's lock guards it. It never reads the peer's times, whose clock may differ.
+// A lockWatch is the part of a run for a peer that locks messages for a fixed time; see Peer.locksMessages.
+// The run's lock guards the watch. The watch never reads the peer's timestamps, since the peer's clock may
+// differ.
 //
-// A message that waits for longer than its lock comes again as soon as the link has credit, and each time
-// costs it a delivery. So while messages are retried the window has no room to spare, and the run sheds the
-// credit that it has issued before. A message that still comes again replaces its earlier delivery.
+// A message that waits for longer than its lock comes again as soon as the link has credit, and loses one of
+// its deliveries each time. So while messages are retried, the window has no room to spare, and the run sheds
+// the credit that it issued before. If a message still comes again, the new delivery replaces the earlier
+// delivery.
 type lockWatch struct {
 	held     map[int64]*work // by sequence number
 	newest   identity        // the message whose lock ends last
@@ -27,13 +30,13 @@ type lockWatch struct {
 func (l *lockWatch) sheds() bool { return l != nil && l.shedding }
 
 func sequenceNumber(w *work) (n int64, ok bool) {
-	value, _ := w.view.raw.Annotation(annotationSequenceNumber) // a malformed one counts as absent
+	value, _ := w.view.raw.Annotation(annotationSequenceNumber) // a malformed annotation counts as absent
 	return value.Int()
 }
 
-// renew notes a received message. If an earlier delivery of it is held and no goroutine is using that, renew
-// gives it the new lock and returns it. The lock that has ended gets no outcome, as Microsoft asks. Otherwise
-// renew returns nil. r.mu is held.
+// renew notes a received message. If the run holds an earlier delivery of the message, and no goroutine is
+// using that delivery, renew gives it the new lock and returns it. Otherwise renew returns nil. The lock that
+// has ended gets no outcome, as Microsoft asks. r.mu is held.
 func (r *workRun) renew(w *work) *work {
 	l := r.locks
 	if l == nil || w.view.raw == nil || r.Consumer.Browse || r.policy.preSettled() {
@@ -85,8 +88,9 @@ func (r *workRun) checkShed() {
 	}
 }
 
-// outlastLink changes what is expected of a link that has ended, since its locks go on. They end in the order
-// of their start, so only the newest message shows that all are back. r.mu is held.
+// outlastLink changes what is expected of a link that has ended, since its locks outlast it. Locks end in the
+// order in which they started, so only the return of the newest message shows that all messages are back.
+// r.mu is held.
 func (r *workRun) outlastLink(l *lostLink) {
 	l.locked = r.lost || len(r.running) > 0 // otherwise the run gives each message an outcome
 	l.held, l.lastSettled = nil, identity{}
@@ -94,7 +98,7 @@ func (r *workRun) outlastLink(l *lostLink) {
 		l.until = l.until.Add(longestLock)
 		return
 	}
-	if l.until = r.locks.newestAt.Add(longestLock + lockSlack); r.lost { // otherwise the run may release it
+	if l.until = r.locks.newestAt.Add(longestLock + lockSlack); r.lost { // otherwise the run may release the newest message
 		l.held = map[identity]bool{r.locks.newest: true}
 	}
 }
