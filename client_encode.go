@@ -80,13 +80,13 @@ func (k *connection) encode(ctx context.Context, dst []byte, p Producer, m *Mess
 	if err != nil {
 		return dst, Stamp{}, withConvertedTypes(err)
 	}
-	if err := k.checkFaults(b[len(dst):], p.Destination, now); err != nil {
-		return dst, Stamp{}, err
-	}
 	if namesSchedule(m.Properties) || namesSchedule(m.Annotations) {
 		if err := k.checkSchedules(ctx, b[len(dst):], s.DeliveryDelay > 0); err != nil {
 			return dst, Stamp{}, err
 		}
+	}
+	if err := k.checkFaults(b[len(dst):], p.Destination, now); err != nil {
+		return dst, Stamp{}, err
 	}
 	switch {
 	case s.DeliveryDelay > 0:
