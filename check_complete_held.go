@@ -25,7 +25,7 @@ func checkHeld(m amqp.Message, peer *Peer, delayed bool, now time.Time) error {
 	pending := slices.DeleteFunc(raw.schedules(now.UnixMilli()), func(s schedule) bool {
 		return s == schedule{propertyScheduledDelay, true} // which is a form of delay
 	})
-	if !delayed && len(pending) > 0 && !raw.mayBeHeld(peer, pending, now.UnixMilli()) {
+	if !delayed && len(pending) > 0 && (!raw.mayBeHeld(peer, pending, now.UnixMilli()) || raw.isKnownJob(peer)) {
 		return &ValueError{What: pending[0].section(), Value: quote(pending[0].name), Err: ErrUnsupported.because(peer.Product + " would ignore it and deliver at once")}
 	}
 	for _, f := range raw.findings(peer, now.UnixMilli()) {

@@ -178,6 +178,7 @@ func TestCompleteRefusesWhatWouldComeEarly(t *testing.T) {
 		{"read", Producer{Peer: Artemis()}, inAnHour, entries{"when": sentAt()}, ""},
 		{"shortened", Producer{Peer: ActiveMQ()}, inAnHour, entries{propertyScheduledDelay: 5}, propertyScheduledDelay},
 		{"served schedule", Producer{Peer: ActiveMQ()}, nil, entries{"AMQ_SCHEDULED_CRON": "0 * * * *"}, ""},
+		{"schedule of a known job", Producer{Peer: ActiveMQ()}, nil, entries{"AMQ_SCHEDULED_CRON": "0 * * * *", propertyJobID: "nightly"}, "AMQ_SCHEDULED_CRON"},
 		{"ignored schedule", Producer{Peer: Artemis()}, nil, entries{propertyScheduledTime: sent + int64(1)}, propertyScheduledTime},
 		{"ignored annotation", Producer{Peer: RabbitMQ()}, amqp.Annotations{annotationCron: "0 * * * *"}, nil, annotationCron},
 		{"schedule that is over", Producer{Peer: Artemis()}, nil, entries{propertyScheduledTime: int64(sent)}, ""},

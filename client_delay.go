@@ -79,7 +79,7 @@ func (k *connection) checkSchedules(ctx context.Context, encoded []byte, delayed
 			return refuse(": use Producer.DeliveryDelay")
 		}
 		return refuse("")
-	case k.detected.skipsKnownJobs() && !m.traces().job().IsNull():
+	case m.isKnownJob(&k.detected):
 		return refuse(": remove the property " + propertyJobID)
 	case k.probes:
 		return k.checkScheduler(ctx)

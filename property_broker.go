@@ -112,6 +112,11 @@ func (t traces) history(to *Peer, delayed bool) history {
 	return h
 }
 
+// isKnownJob reports whether the peer's scheduler would skip the message because of its scheduledJobId.
+func (m *RawMessage) isKnownJob(peer *Peer) bool {
+	return peer.skipsKnownJobs() && !m.traces().job().IsNull()
+}
+
 // job returns the message's scheduledJobId. It is absent for a command to the scheduler, which names its
 // job on purpose.
 func (t traces) job() Value {

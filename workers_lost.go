@@ -79,7 +79,17 @@ func (s *lostLinks) prune() { s.remove(func(lostLink) bool { return false }) }
 
 // arrived notes a message from a source.
 func (s *lostLinks) arrived(from sourceKey, w *work) {
-	s.remove(func(l lostLink) bool { return l.source == from && l.isBack(w) })
+	var noticed []*transport.Conn // connections whose loss the broker has noticed
+	s.remove(func(l lostLink) bool {
+		back := l.source == from && l.isBack(w)
+		if conn := l.link.Conn(); back && isDone(conn.Over()) {
+			noticed = append(noticed, conn)
+		}
+		return back
+	})
+	if noticed != nil {
+		s.remove(func(l lostLink) bool { return !l.locked && slices.Contains(noticed, l.link.Conn()) })
+	}
 }
 
 // wait returns how much longer messages of a source are expected.

@@ -65,3 +65,17 @@ func TestUntilEmptyDoesNotWaitAfterACleanStop(t *testing.T) {
 		}
 	})
 }
+
+func TestUntilEmptyDoesNotWaitForOtherLinksOfAConnectionWhoseMessagesAreBack(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		cutOnce := g.cutsUnnoticed(5 * time.Second)
+		g.dial()
+		g.publish("q", "a")
+		start := time.Now()
+		job := g.consume(fromQueue("q"), untilEmpty(), cutOnce)
+		g.consume(fromQueue("q"), nil, nil) // which has no message at the cut
+		require.NoError(t, <-job)
+		require.Equal(t, "a", g.handled.String())
+		require.WithinDuration(t, start.Add(5*time.Second), time.Now(), time.Second)
+	})
+}

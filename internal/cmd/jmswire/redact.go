@@ -37,10 +37,11 @@ var (
 	}
 	inSettings = redaction{regexp.MustCompile(`(?i)(` + secretWord + `\s*=).*`), "${1}xxxxx"}
 
+	userInURL  = regexp.MustCompile(`//[\w.-]*:`) // a user or host such as "token" is no key
 	secretFlag = regexp.MustCompile(`(?i)^-[\w.-]*` + secretWord + `$`)
 	// bareLogin matches USER:PASSWORD@HOST without a scheme, and secretKey a setting of YAML or JSON. The
 	// group is the text before the secret.
-	bareLogin = regexp.MustCompile(`(?s)^[^:]*?((?:\w+|[[:graph:]])?:).*@`)
+	bareLogin = regexp.MustCompile(`(?s)^[^:]*?((?:\w+|[[:graph:]])?:)[^ \n].*@`)
 	secretKey = regexp.MustCompile(`(?i)(` + secretWord + `)['"]?\s*:`)
 
 	// notSelector matches one word, a login, and a setting whose name is that of a flag, a property or a variable.
@@ -59,7 +60,7 @@ func newRedactor(w io.Writer, args []string) redactor {
 		if m := bareLogin.FindStringSubmatch(beforeURL); m != nil {
 			hide(regexp.QuoteMeta(m[1]), `[^ \n].*`)
 		}
-		if m := secretKey.FindStringSubmatch(beforeURL); m != nil {
+		for _, m := range secretKey.FindAllStringSubmatch(userInURL.ReplaceAllString(arg, "//"), -1) {
 			hide(m[1]+`\\?['"]?\s*:`, `.*`)
 		}
 	}

@@ -51,7 +51,7 @@ func TestMisplacedSettingIsNotPrinted(t *testing.T) {
 			"spring.activemq.password=hunter2", "spring.activemq.password = hunter2", "pwd=hunter2+", "--token=hunter2",
 			"u:hunter2@host", ":hunter2@host:5672", "me@corp:my hunter2@host", "u:/a@hunter2@host", "u:hunter2&password=a@host",
 			"u:" + strings.Repeat("hunter2", 30) + "@host", "u:hunter2@a,amqp://b", "me$:hunter2@host", "j\u00f6\u00df:hunter2@host",
-			"spring.activemq.password: hunter2", `{"user": "u", "password": "hunter2"}`,
+			"spring.activemq.password: hunter2", `{"user": "u", "password": "hunter2"}`, `{"url":"amqp://h","password":"hunter2"}`,
 		} {
 			words := strings.Fields(args)
 			words[slices.Index(words, "%")] = setting
@@ -66,7 +66,7 @@ func TestMisplacedSettingIsNotPrinted(t *testing.T) {
 
 func TestTextWithAnAddressHidesNoError(t *testing.T) {
 	const failure = "jmswire: connect to broker:5672: amqp:unauthorized-access\n"
-	for _, text := range []string{`{"email":"ann@example.com"}`, `{"n":5,"email":"ann@example.com"}`, "<to>:ann@example.com"} {
+	for _, text := range []string{`{"email":"ann@example.com"}`, `{"n":5,"email":"ann@example.com"}`, `{"email" : "ann@example.com"}`, "<to>:ann@example.com"} {
 		var shown strings.Builder
 		fmt.Fprint(newRedactor(&shown, []string{"send", "amqp://broker", "orders", text}), failure)
 		require.Equal(t, failure, shown.String(), text)
