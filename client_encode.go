@@ -119,7 +119,7 @@ func (k *connection) checkFaults(encoded []byte, to Destination, now time.Time) 
 		if early := f.harm == harmEarly || f.harm == harmUnread && waits; (early || f.harm == harmFatal) && k.isIdentified() {
 			what, name := f.place()
 			why := "at " + k.detected.Product + ", " + f.effect + "; " + f.remedy
-			if early {
+			if early || waits { // the broker cannot serve the delay of such a message
 				return &ValueError{What: what, Value: name, Err: ErrUnsupported.because(why)}
 			}
 			return invalid(what, name, why)

@@ -25,6 +25,7 @@ type lostLink struct {
 	held        map[identity]bool // messages that have not come back
 	lastSettled identity          // if any outcome was lost, this message's outcome was lost too
 	until       time.Time         // after this time, another consumer is assumed to have the messages
+	cut         bool              // the run could not release its messages, so only the broker can have taken them back
 	locked      bool              // the messages stay away even if the broker has confirmed the end of the link
 }
 
@@ -82,7 +83,7 @@ func (s *lostLinks) arrived(from sourceKey, w *work) {
 	var noticed []*transport.Conn // connections whose loss the broker has noticed
 	s.remove(func(l lostLink) bool {
 		back := l.source == from && l.isBack(w)
-		if conn := l.link.Conn(); back && isDone(conn.Over()) {
+		if conn := l.link.Conn(); back && l.cut && !l.locked && isDone(conn.Over()) {
 			noticed = append(noticed, conn)
 		}
 		return back
@@ -114,7 +115,7 @@ func (r *workRun) watchLoss(rest []*work, expected bool) {
 	if r.lostLinks == nil || r.policy.preSettled() {
 		return // nothing comes back
 	}
-	l := lostLink{link: r.transport, source: r.source, seed: r.tally.seed, held: map[identity]bool{}, until: time.Now().Add(takeBackLimit)}
+	l := lostLink{link: r.transport, cut: r.lost, source: r.source, seed: r.tally.seed, held: map[identity]bool{}, until: time.Now().Add(takeBackLimit)}
 	if e := r.empty; e != nil {
 		if r.credit <= 0 && len(e.held) == 0 && e.lastSettled == (identity{}) && !expected {
 			return // the link has no message, and can get none

@@ -37,15 +37,16 @@ var (
 	}
 	inSettings = redaction{regexp.MustCompile(`(?i)(` + secretWord + `\s*=).*`), "${1}xxxxx"}
 
-	userInURL  = regexp.MustCompile(`//[\w.-]*:`) // a user or host such as "token" is no key
+	userInURL  = regexp.MustCompile(`://[^\s"']*@|://[\w.-]*:`) // a login or host such as "token" is no key
 	secretFlag = regexp.MustCompile(`(?i)^-[\w.-]*` + secretWord + `$`)
-	// bareLogin matches USER:PASSWORD@HOST without a scheme, and secretKey a setting of YAML or JSON. The
-	// group is the text before the secret.
-	bareLogin = regexp.MustCompile(`(?s)^[^:]*?((?:\w+|[[:graph:]])?:)[^ \n].*@`)
-	secretKey = regexp.MustCompile(`(?i)(` + secretWord + `)['"]?\s*:`)
+	// bareLogin matches USER:PASSWORD@HOST without a scheme, innerLogin the same inside other text, and
+	// secretKey a setting of YAML or JSON. The group is the text before the secret.
+	bareLogin  = regexp.MustCompile(`(?s)^[^:]*?((?:\w+|[[:graph:]])?:)[^ \n].*@`)
+	innerLogin = regexp.MustCompile(`(\w+:)[^\s"]+@`)
+	secretKey  = regexp.MustCompile(`(?i)(` + secretWord + `)['"]?\s*:`)
 
 	// notSelector matches one word, a login, and a setting whose name is that of a flag, a property or a variable.
-	notSelector = regexp.MustCompile(`^\S*$|^\s*(?:export\s|\w*[.-][\w.-]*\s*=|[A-Z\d]+_[A-Z\d_]+=|[\w.@-]*:|\{)`)
+	notSelector = regexp.MustCompile(`^\S*$|^\s*(?:export\s|\w*[.-][\w.-]*\s*=|[A-Z\d]+_[A-Z\d_]+=|[\w.@/-]*:|\{)`)
 )
 
 // newRedactor returns a redactor for the errors of a command line. It looks for a secret after a colon only with a
@@ -57,10 +58,10 @@ func newRedactor(w io.Writer, args []string) redactor {
 	}
 	for _, arg := range args {
 		beforeURL, _, _ := strings.Cut(arg, "://")
-		if m := bareLogin.FindStringSubmatch(beforeURL); m != nil {
+		for _, m := range append(innerLogin.FindAllStringSubmatch(beforeURL, -1), bareLogin.FindAllStringSubmatch(beforeURL, 1)...) {
 			hide(regexp.QuoteMeta(m[1]), `[^ \n].*`)
 		}
-		for _, m := range secretKey.FindAllStringSubmatch(userInURL.ReplaceAllString(arg, "//"), -1) {
+		for _, m := range secretKey.FindAllStringSubmatch(userInURL.ReplaceAllString(arg, "://"), -1) {
 			hide(m[1]+`\\?['"]?\s*:`, `.*`)
 		}
 	}

@@ -52,6 +52,7 @@ func TestMisplacedSettingIsNotPrinted(t *testing.T) {
 			"u:hunter2@host", ":hunter2@host:5672", "me@corp:my hunter2@host", "u:/a@hunter2@host", "u:hunter2&password=a@host",
 			"u:" + strings.Repeat("hunter2", 30) + "@host", "u:hunter2@a,amqp://b", "me$:hunter2@host", "j\u00f6\u00df:hunter2@host",
 			"spring.activemq.password: hunter2", `{"user": "u", "password": "hunter2"}`, `{"url":"amqp://h","password":"hunter2"}`,
+			"//password: hunter2", `{"n": 1,"login":"u:hunter2@host"}`,
 		} {
 			words := strings.Fields(args)
 			words[slices.Index(words, "%")] = setting
@@ -60,8 +61,10 @@ func TestMisplacedSettingIsNotPrinted(t *testing.T) {
 			require.NotContains(t, out+errs, "hunter2", words)
 		}
 	}
-	_, _, errs := jmswire("", "inspect", "-", "--password", "hunter2")
-	require.NotContains(t, errs, "hunter2")
+	for _, args := range [][]string{{"inspect", "-", "--password", "hunter2"}, {"amqp://u:hunter2pass:1@h"}} {
+		_, _, errs := jmswire("", args...)
+		require.NotContains(t, errs, "hunter2", args)
+	}
 }
 
 func TestTextWithAnAddressHidesNoError(t *testing.T) {
