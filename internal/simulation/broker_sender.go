@@ -95,6 +95,7 @@ func (s *sender) take(t protocol.Transfer) {
 		s.leave()
 	case q.deleted:
 		a.refuse("amqp:not-found")
+		q.regulate() // Classic gives more credit after a rejection too (AmqpReceiver)
 	case q.kind == crowded:
 		q.store(e)
 		a.refuse("amqp:resource-limit-exceeded")
