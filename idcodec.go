@@ -63,7 +63,10 @@ func NewID() ID {
 	return ID{kind: idString, text: string(appendUUID(b, id.hi, id.lo))}
 }
 
-var errNotUlong = errors.New("not an unsigned 64-bit decimal")
+var (
+	errNotUlong    = errors.New("not an unsigned 64-bit decimal")
+	errLeadingZero = errors.New("leading zeros, which would give one id two spellings: remove them")
+)
 
 // ParseID parses a JMSCorrelationID, or a JMSMessageID. A string without a marker is an id of type
 // string, and so is "": do not call it if "" means no id. An id of type string shares jms's memory.
@@ -75,10 +78,12 @@ func ParseID(jms string) (ID, error) {
 	var err error
 	switch marker, rest := cutMarker(jms); marker {
 	case markerUlong:
-		// Leading zeros are invalid, and ParseUint rejects signs.
 		id.kind = idUlong
-		if id.lo, err = strconv.ParseUint(rest, 10, 64); err != nil || len(rest) > 1 && rest[0] == '0' {
+		id.lo, err = strconv.ParseUint(rest, 10, 64) // which rejects signs
+		if err != nil {
 			err = errNotUlong
+		} else if len(rest) > 1 && rest[0] == '0' {
+			err = errLeadingZero
 		}
 	case markerUUID:
 		id.kind = idUUID

@@ -199,6 +199,7 @@ func TestParseID(t *testing.T) {
 func TestParseIDErrors(t *testing.T) {
 	const (
 		ulong  = "not an unsigned 64-bit decimal"
+		zeros  = "leading zeros, which would give one id two spellings: remove them"
 		uuid   = "not a uuid of 8-4-4-4-12 hex digits"
 		binary = "not pairs of hex digits"
 		text   = "not valid UTF-8"
@@ -209,8 +210,8 @@ func TestParseIDErrors(t *testing.T) {
 		{"ID:AMQP_ULONG:+42", ulong},
 		{"ID:AMQP_ULONG:-0", ulong},
 		{"ID:AMQP_ULONG:-1", ulong},
-		{"ID:AMQP_ULONG:007", ulong},
-		{"ID:AMQP_ULONG:00", ulong},
+		{"ID:AMQP_ULONG:007", zeros},
+		{"ID:AMQP_ULONG:00", zeros},
 		{"ID:AMQP_ULONG: 42", ulong},
 		{"ID:AMQP_ULONG:42 ", ulong},
 		{"ID:AMQP_ULONG:4_2", ulong},
