@@ -156,14 +156,9 @@ func (c *completion) readDelays(p *Producer) error {
 		created = number{}
 	}
 	for _, form := range delayOrder {
-		d := delays{form: form, time: numberFrom(c.delayValue(form)), created: created}
-		if form == DelayProperty {
-			if !serves(form) && !p.Peer.hasTestedDelays() { // the property is the application's
-				continue
-			}
-			if n, err := ValueOf("", c.delayValue(form)).Long(); err == nil { // as Classic converts a string
-				d.time = numberFrom(n)
-			}
+		d := delays{form: form, time: form.numberFrom(c.delayValue(form)), created: created}
+		if form == DelayProperty && !serves(form) && !p.Peer.hasTestedDelays() { // the property is the application's
+			continue
 		}
 		if !d.time.isSet() {
 			continue

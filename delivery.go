@@ -259,6 +259,31 @@ func (d *delays) deliveryTime() (int64, error) {
 	return created, err
 }
 
+// number returns the number of a delay in this form. The property may be a decimal string, which
+// ActiveMQ Classic converts.
+func (f DelayForm) number(v RawValue) number {
+	if text, ok := v.text(v.typ()); ok && delayForms[f].property { // a string or symbol
+		return decimalOr(string(text), v.number())
+	}
+	return v.number()
+}
+
+// numberFrom is number for a Go value.
+func (f DelayForm) numberFrom(v any) number {
+	if text, ok := textFrom(v); ok && delayForms[f].property {
+		return decimalOr(text, numberFrom(v))
+	}
+	return numberFrom(v)
+}
+
+// decimalOr returns the number that a text spells, or else otherwise.
+func decimalOr(text string, otherwise number) number {
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+		return signedNumber(n)
+	}
+	return otherwise
+}
+
 // delaysOf returns the delays of m. The property counts only with byProperty.
 func delaysOf(m *amqp.Message, byProperty bool) (d delays) {
 	for _, f := range delayOrder {
@@ -266,7 +291,7 @@ func delaysOf(m *amqp.Message, byProperty bool) (d delays) {
 		case !delayForms[f].property:
 			d.time = numberFrom(annotationOf(m, name))
 		case byProperty:
-			d.time = numberFrom(m.ApplicationProperties[name])
+			d.time = f.numberFrom(m.ApplicationProperties[name])
 		}
 		if d.time.isSet() {
 			d.form = f
@@ -296,7 +321,7 @@ func (m *RawMessage) delays(byProperty, undelayed bool) (d delays, err error) {
 			// Not strict, as other malformed properties do not matter.
 			var v RawValue
 			v, err = m.find(m.ApplicationProperties, wire.String, name, false)
-			d.time = v.number()
+			d.time = f.number(v)
 		}
 		if err != nil {
 			return delays{}, err
@@ -331,9 +356,9 @@ func expiration(absolute number, ttl Opt[uint32], received time.Time) (int64, er
 }
 
 // DelayRequest returns the message's request for delayed delivery, in any form; AMQ_SCHEDULED_DELAY
-// always counts. A relative delay counts from the creation-time, or else from arrived, when the
-// broker received the message. If there is a request, errors are those of [View.DeliveryTime]. It
-// does not allocate.
+// always counts, even as a decimal string. A relative delay counts from the creation-time, or else from
+// arrived, when the broker received the message. If there is a request, errors are those of
+// [View.DeliveryTime]. It does not allocate.
 func (m *RawMessage) DelayRequest(arrived time.Time) (DelayRequest, error) {
 	d, err := m.delays(true, false)
 	if err != nil {

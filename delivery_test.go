@@ -385,6 +385,8 @@ func TestDeliveryTimeTypes(t *testing.T) {
 			switch {
 			case form.name == "AMQ_SCHEDULED_DELAY" && form.peer == Peer{}:
 				want = sent // ordinary property
+			case form.name == "AMQ_SCHEDULED_DELAY" && (v.name == "string" || v.name == "symbol"):
+				want = sent + 100 // their text
 			case v.kind == "null":
 				want = map[string]int64{"x-opt-delivery-time": 1, "x-opt-scheduled-enqueue-time": sent + 2, "x-opt-delivery-delay": sent + 3, "AMQ_SCHEDULED_DELAY": sent}[form.name]
 			case !form.relative && v.kind == "":
@@ -985,4 +987,34 @@ func TestRefusedDelayIsUnsupported(t *testing.T) {
 	m := &amqp.Message{Annotations: amqp.Annotations{AnnotationDeliveryTime: now.UnixMilli() + 1}}
 	_, err := Forwarder{To: RabbitMQ()}.Forward(m, now)
 	require.ErrorIs(t, err, ErrUnsupported)
+}
+
+// STOMP, MQTT and setStringProperty write the delay as a string, which ActiveMQ Classic converts.
+func TestDelayPropertyMayBeDecimalString(t *testing.T) {
+	for text, want := range map[string]int64{"3000": 3000, "0": 0, "+7": 7, "": -1, "-5": -1, "3 s": -1, "1.5": -1, "9223372036854775808": -1} {
+		m := &amqp.Message{Properties: &amqp.MessageProperties{CreationTime: afterSend(0)}, ApplicationProperties: map[string]any{propertyScheduledDelay: text}}
+		raw, consumer := parseRaw(t, must(m.MarshalBinary())), Consumer{Peer: delaying(DelayProperty)}
+		request, err := raw.DelayRequest(sentAt())
+		times, errs := []int64{request.Time}, []error{err}
+		for _, v := range []View{consumer.View(m, sentAt()), consumer.ViewRaw(raw, sentAt())} {
+			at, err := v.DeliveryTime()
+			s, _, errParts := v.Parts()
+			times, errs = append(times, at, s.DeliveryTime), append(errs, err, errParts)
+		}
+		for i, err := range errs {
+			if want < 0 {
+				require.ErrorAs(t, err, new(*ValueError), "%q, reader %d", text, i)
+				continue
+			}
+			require.NoError(t, err, "%q, reader %d", text, i)
+			require.Equal(t, sent+want, times[i], "%q, reader %d", text, i)
+		}
+		if want >= 0 {
+			allocs(t, 0, text, func() { _, _ = raw.DelayRequest(sentAt()) })
+		}
+	}
+
+	m := &amqp.Message{Annotations: amqp.Annotations{AnnotationDeliveryDelay: "3000"}}
+	_, err := parseRaw(t, must(m.MarshalBinary())).DelayRequest(sentAt())
+	require.ErrorAs(t, err, new(*ValueError), "no broker converts an annotation")
 }

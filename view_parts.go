@@ -152,7 +152,7 @@ func (p *pending) readOwn(r *wire.Reader, role annotationRole, m *Message) {
 		p.kinds[role] = readKind(r, role == roleToType || role == roleReplyType)
 	default:
 		d, form := &p.delays, DelayForm(role-roleDelay)
-		if n := readNumber(r); n.isSet() && (d.form == DelayUnset || slices.Index(delayOrder[:], form) < slices.Index(delayOrder[:], d.form)) {
+		if n := form.number(r.Value()); n.isSet() && (d.form == DelayUnset || slices.Index(delayOrder[:], form) < slices.Index(delayOrder[:], d.form)) {
 			d.form, d.time = form, n
 		}
 	}
