@@ -16,7 +16,7 @@ import (
 // override their settings. For a message with nothing set, the two do the same.
 //
 //   - A header stays, even a durable of false or a priority of 0, which go-amqp cannot tell from unset.
-//   - The message-id, user-id, creation-time and delivery tag stay.
+//   - The message-id, user-id, creation-time and delivery tag stay. A zero time.Time counts as unset.
 //   - If m has only a ttl or only an expiry time, the other is derived from it, counting from now. If m
 //     has neither, the Producer's apply.
 //   - A delay that is not yet due stays in its form. One that is over is removed, and the Producer's applies.
@@ -35,7 +35,8 @@ func (p Producer) Complete(m *amqp.Message, now time.Time) (Stamp, error) {
 	if m == nil {
 		return Stamp{}, errNilMessage()
 	}
-	c := completion{had: m, fields: propertiesOf(m), now: now.UnixMilli()}
+	had := withoutZeroTimes(*m)
+	c := completion{had: &had, fields: propertiesOf(&had), now: now.UnixMilli()}
 	s, err := c.stamp(p, now)
 	if err != nil {
 		return Stamp{}, err
@@ -49,6 +50,18 @@ func (p Producer) Complete(m *amqp.Message, now time.Time) (Stamp, error) {
 	}
 	*m = completed
 	return c.describe(s), nil
+}
+
+// withoutZeroTimes returns m without the times that are zero, which go-amqp would send as the year 1.
+func withoutZeroTimes(m amqp.Message) amqp.Message {
+	isZero := func(t *time.Time) bool { return t != nil && t.IsZero() }
+	if isZero(propertiesOf(&m).CreationTime) {
+		editProperties(&m, func(p *amqp.MessageProperties) { p.CreationTime = nil })
+	}
+	if isZero(propertiesOf(&m).AbsoluteExpiryTime) {
+		editProperties(&m, func(p *amqp.MessageProperties) { p.AbsoluteExpiryTime = nil })
+	}
+	return m
 }
 
 // A completion holds what the caller has set in a message. Complete stamps a copy as Prepare would, and

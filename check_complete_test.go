@@ -365,3 +365,18 @@ func requireStated(t *testing.T, where string, had, got *amqp.Message, now time.
 	same(had.DeliveryAnnotations, got.DeliveryAnnotations, "delivery-annotations")
 	same(had.Footer, got.Footer, "footer")
 }
+
+func TestCompleteTakesZeroTimeForUnset(t *testing.T) {
+	for _, p := range []Producer{{}, {TimeToLive: time.Hour}, {NoTimestamp: true}, {Peer: delaying(DelayRelative), DeliveryDelay: time.Minute}} {
+		id := amqp.MessageProperties{MessageID: "m"}
+		want, wantStamp, err := completed(t, p, &amqp.Message{Properties: &id})
+		require.NoError(t, err)
+		zero := id
+		zero.CreationTime, zero.AbsoluteExpiryTime = &time.Time{}, &time.Time{}
+		annotations := amqp.Annotations{AnnotationEnqueueTime: time.Time{}, AnnotationDeliveryTime: time.Time{}}
+		got, s, err := completed(t, p, &amqp.Message{Properties: &zero, Annotations: annotations})
+		require.NoError(t, err, "%+v", p)
+		assert.Equal(t, want, got, "%+v", p)
+		assert.Equal(t, wantStamp, s, "%+v", p)
+	}
+}
