@@ -175,6 +175,12 @@ func (c *checker) expiry(ttl Opt[uint32]) {
 		return // reported with the properties
 	}
 	expiry := v.number()
+	if ttl == Some[uint32](0) {
+		// live: TestJourneys
+		c.each("header", "ttl 0: the message expires at once, although JMS reads it as none", func(p *Peer) bool {
+			return p.expiresZeroTTL() && (p.Product != productArtemis || expiry.n <= 0) // which prefers the expiry time
+		})
+	}
 	switch {
 	case ttl.Or(0) > 0 && v == nil:
 		for _, product := range []string{productArtemis, productRabbitMQ, productRabbitMQ3} {

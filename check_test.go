@@ -346,7 +346,8 @@ func TestCheck(t *testing.T) {
 		// Boundaries of the checks.
 		{"highest priority", Artemis(), `00 53 70 c0 04 02 41 50 09` + body, nil},
 		{"last valid delivery-count", Artemis(), `00 53 70 c0 0a 05 41 40 40 40 70 7ffffffe` + body, nil},
-		{"ttl 0", Artemis(), `00 53 70 c0 04 03 41 40 43` + body, nil},
+		{"ttl 0", Artemis(), `00 53 70 c0 04 03 41 40 43` + body, []string{"header: ActiveMQ Artemis: ttl 0: the message expires at once, although JMS reads it as none"}},
+		{"ttl 0 and expiry", Artemis(), `00 53 70 c0 04 03 41 40 43 00 53 73 c0 12 09 40 40 40 40 40 40 40 40 83 000003bb2cc3d800` + body, nil},
 		{"shortest ttl", RabbitMQ(), `00 53 70 c0 05 03 41 40 52 01` + body,
 			[]string{"header: RabbitMQ: forwards the ttl unreduced; without absolute-expiry-time each receiver counts from its own time of receipt"}},
 		{"shortest ttl", RabbitMQ3(), `00 53 70 c0 05 03 41 40 52 01` + body,

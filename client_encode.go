@@ -36,7 +36,7 @@ func messageEncoder(ctx context.Context, p Producer, m *Message, now time.Time, 
 func forwardEncoder(ctx context.Context, to Destination, v View) encoder {
 	return func(k *connection, dst []byte) ([]byte, error) {
 		now := time.Now()
-		b, err := v.appendForward(dst, k.peer, to, now)
+		b, err := v.appendForward(dst, k.peer, &k.detected, to, now)
 		if err != nil {
 			return dst, withClientPeer(err, "(Forwarder.To)")
 		}

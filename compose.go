@@ -128,7 +128,7 @@ func (e Editor) Append(dst []byte, s Stamp, m *Message) ([]byte, error) {
 	if asData {
 		text, asData = body.labelAsData()
 	}
-	h := s.Header
+	h := s.Peer.header(s.Header)
 	if ttl, ok := m.TTL.Get(); ok {
 		h.TTL = headerTTL(int64(ttl))
 	}

@@ -24,7 +24,8 @@ type Forwarder struct {
 	// relative one would start again: in x-opt-scheduled-enqueue-time if that is To's form, or else
 	// in x-opt-delivery-time. If To cannot delay, a delay that is not over is an error that
 	// matches [ErrUnsupported]. Unlike a [Producer], a Forwarder passes such a delay to the zero
-	// Peer, which may deliver the message at once.
+	// Peer, which may deliver the message at once. For Broker-J, which would take a long for a delay,
+	// a time that is past is written as a timestamp.
 	To Peer
 
 	// NodeDefault is the mode of a message whose header has no durable. For [Forwarder.Forward]
@@ -57,9 +58,12 @@ func (f *Forwarder) delay(d *delays, now time.Time) (DelayRequest, error) {
 	return request, nil
 }
 
-// annotation returns the annotation for a request that is forwarded.
-func (d DelayRequest) annotation() numberEntry {
+// annotation returns the annotation for a request that is forwarded to a broker now.
+func (d DelayRequest) annotation(broker *Peer, now time.Time) numberEntry {
 	annotation, _ := d.Form.entries(d.Time, 0)
+	if d.Form == DelayAbsolute && broker.takesPastTimeForDelay() && d.Due(now) {
+		annotation.typ = wire.Timestamp
+	}
 	return annotation
 }
 
@@ -74,13 +78,20 @@ func (h Header) forwarded(nodeDefault DeliveryMode) Header {
 // ([Header.Explicit]), removes first-acquirer, delivery-count and delivery annotations, and
 // replaces the delay by its end ([Forwarder.To]). Like [Stamp.Apply], it removes stale properties of
 // brokers, and nulls that end the next peer's receivers: annotations for RabbitMQ, and the body with
-// Peer.NoNullBody. The rest keeps its encoding, also addresses. The ttl does not change; see [Header.LowerTTL].
+// Peer.NoNullBody. It leaves out a ttl of 0, which JMS reads as none, if the next peer would expire the
+// message. Any other ttl stays; see [Header.LowerTTL]. The rest keeps its encoding, also addresses.
 //
 // On error, a *[WireError] or *[ValueError], it returns dst unchanged: for a malformed message or
 // delay, a relative delay without a creation-time, and a delay that is not over if the next peer
 // cannot delay. dst must not overlap msg. Without a delay, stale properties or such nulls it
 // allocates only to grow dst.
 func (f Forwarder) Append(dst, msg []byte, now time.Time) ([]byte, error) {
+	return f.appendFor(&f.To, dst, msg, now)
+}
+
+// appendFor is Append for the broker that will read the header and the delay. A Client may have detected
+// another broker than To.
+func (f *Forwarder) appendFor(broker *Peer, dst, msg []byte, now time.Time) ([]byte, error) {
 	var m RawMessage
 	if err := m.Parse(msg); err != nil {
 		return dst, err
@@ -94,8 +105,8 @@ func (f Forwarder) Append(dst, msg []byte, now time.Time) ([]byte, error) {
 	if err != nil {
 		return dst, err
 	}
-	delayed := delayAnnotations(delay.annotation())
-	c := Change{Header: Some(m.Header.forwarded(f.NodeDefault)), DropDeliveryAnnotations: true, Annotations: delayed[:]}
+	delayed := delayAnnotations(delay.annotation(broker, now))
+	c := Change{Header: Some(broker.header(m.Header.forwarded(f.NodeDefault))), DropDeliveryAnnotations: true, Annotations: delayed[:]}
 	if byProperty {
 		c.ApplicationProperties = []Entry{{Name: propertyScheduledDelay}}
 	}
@@ -137,6 +148,11 @@ func (f *Forwarder) removeNullBody(m *RawMessage, annotations []Entry) []Entry {
 // creation-time, a delay that is not over if the next peer cannot delay, a body of mixed sections, and
 // values that go-amqp cannot write; see [Stamp.Apply]. For the last, forward the bytes with Append.
 func (f Forwarder) Forward(m *amqp.Message, now time.Time) (*amqp.Message, error) {
+	return f.forwardFor(&f.To, m, now)
+}
+
+// forwardFor is to Forward what appendFor is to Append.
+func (f *Forwarder) forwardFor(broker *Peer, m *amqp.Message, now time.Time) (*amqp.Message, error) {
 	if m == nil {
 		return nil, errNilMessage()
 	}
@@ -157,7 +173,7 @@ func (f Forwarder) Forward(m *amqp.Message, now time.Time) (*amqp.Message, error
 	out := &amqp.Message{
 		Format:                m.Format,
 		Header:                h.forwarded(f.NodeDefault).MessageHeader(),
-		Annotations:           delayedAnnotations(m.Annotations, delay),
+		Annotations:           delayedAnnotations(m.Annotations, delay.annotation(broker, now)),
 		Properties:            m.Properties,
 		ApplicationProperties: m.ApplicationProperties,
 		Data:                  m.Data,
@@ -204,12 +220,12 @@ func (f *Forwarder) adaptEmptyBody(m *amqp.Message) {
 }
 
 // delayedAnnotations returns annotations with this delay and no other.
-func delayedAnnotations(a amqp.Annotations, delay DelayRequest) amqp.Annotations {
-	if len(a) == 0 && delay.Form == DelayUnset {
+func delayedAnnotations(a amqp.Annotations, delay numberEntry) amqp.Annotations {
+	if len(a) == 0 && delay.name == "" {
 		return a // keep an empty section
 	}
 	return edited(a, 1, func(a amqp.Annotations) {
-		for _, e := range delayAnnotations(delay.annotation()) {
+		for _, e := range delayAnnotations(delay) {
 			if deleteAnnotation(a, e.Name); e.Value != nil {
 				a[e.Name] = e.Value
 			}
@@ -234,20 +250,21 @@ const (
 	propertyDeadLetterSource = "DeadLetterSource"
 )
 
-// appendForward appends the message as it is forwarded to a destination of a peer. The time since its
-// receipt counts against its ttl [amqp 3.2.1].
-func (v View) appendForward(dst []byte, peer Peer, to Destination, now time.Time) ([]byte, error) {
+// appendForward appends the message as it is forwarded to a destination of a peer, which was detected as broker.
+// The time since its receipt counts against its ttl [amqp 3.2.1].
+func (v View) appendForward(dst []byte, peer Peer, broker *Peer, to Destination, now time.Time) ([]byte, error) {
 	f := Forwarder{From: v.from().peer, To: peer, NodeDefault: v.from().nodeDefault}
 	f.To.Delay = cmp.Or(peer.Delay, DelayNone) // refuse a delay that the peer might ignore
 	var encoded []byte
 	var err error
 	switch {
 	case v.raw != nil:
-		encoded, err = f.Append(nil, v.Encoded(), now)
+		encoded, err = f.appendFor(broker, nil, v.Encoded(), now)
 	case v.Message == nil:
 		err = invalid("view", "zero", "want a received message")
 	default:
-		if v.Message, err = f.Forward(v.Message, now); err == nil {
+		v.Message, err = f.forwardFor(broker, v.Message, now)
+		if err == nil {
 			encoded, err = v.Message.MarshalBinary()
 		}
 	}

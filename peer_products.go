@@ -115,6 +115,23 @@ func (p *Peer) dropsDelayed(to Destination) bool {
 	return p.Product == productBrokerJ && to.Kind.IsTopic()
 }
 
+// takesPastTimeForDelay reports whether the peer treats any number in x-opt-delivery-time as a delay, which
+// its queues by default refuse and its topics discard. It does not read a timestamp there.
+func (p *Peer) takesPastTimeForDelay() bool { return p.Product == productBrokerJ }
+
+// expiresZeroTTL reports whether the peer expires a message with a ttl of 0 at once. JMS reads that ttl as none.
+func (p *Peer) expiresZeroTTL() bool {
+	return p.Product == productArtemis || p.Product == productBrokerJ || p.isRabbitMQ()
+}
+
+// header returns a header in the form in which the peer reads it as JMS does.
+func (p *Peer) header(h Header) Header {
+	if h.TTL == Some[uint32](0) && p.expiresZeroTTL() {
+		h.TTL = Opt[uint32]{}
+	}
+	return h
+}
+
 // hasTestedDelays reports whether live tests show which delays the product serves and which it ignores.
 func (p *Peer) hasTestedDelays() bool {
 	return p.servesForm(DelayAbsolute) || p.isRabbitMQ()
