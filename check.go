@@ -232,6 +232,7 @@ func (c *checker) annotations() {
 			c.add(in, whoJMS, "out of range: "+effect)
 		}
 	}
+	c.holds()
 	c.delays()
 	c.misplaced()
 	c.annotationKeys(c.m.MessageAnnotations, "message-annotations")
@@ -243,8 +244,7 @@ func misplaceable() []string {
 	return []string{AnnotationDestination, AnnotationReplyTo, AnnotationMessageKind, AnnotationDeliveryTime, AnnotationDeliveryDelay, AnnotationEnqueueTime}
 }
 
-// misplaced reports these names in other sections before the body, and forms of delay that the
-// peers do not have.
+// misplaced reports these names in other sections before the body.
 func (c *checker) misplaced() {
 	for _, name := range misplaceable() {
 		if v, _ := c.m.DeliveryAnnotation(name); v != nil {
@@ -256,32 +256,34 @@ func (c *checker) misplaced() {
 			c.add("property "+quote(name), whoJMS, "ignored: it is a message annotation")
 		}
 	}
-	c.schedules()
-	for _, name := range []string{"ScheduledEnqueueTimeUtc", "x-delay", "JMSDeliveryTime"} {
-		property, _ := c.m.find(c.m.ApplicationProperties, wire.String, name, false)
-		if annotation, _ := c.m.Annotation(name); property != nil || annotation != nil {
-			// live: other brokers' delays: Go to Go
-			c.each(schedule{name, property != nil}.place(), notADelay, func(*Peer) bool { return true })
-		}
-	}
 }
 
 const notADelay = "not a delay: the message is delivered at once"
 
-// schedules reports the schedules of a message that nothing in it would hold back.
-func (c *checker) schedules() {
+// holds reports what looks like a delay, if the peer would deliver the message at once. Check has no clock, so
+// the present is the message's JMSTimestamp.
+func (c *checker) holds() {
 	created, _ := c.timestamp()
-	pending := c.m.schedules(created)
-	delay, _ := c.m.delays(true, false) // malformed sections are reported elsewhere
-	if request, err := delay.request(Some(created)); err == nil && request.Time <= created {
-		delay.form = DelayUnset // it is over when the message is sent
-	}
-	for _, s := range pending {
-		// live: other brokers' delays: Go to Go, delivery delay by AMQ_SCHEDULED annotations: Go to Go
-		c.each(s.place(), notADelay, func(p *Peer) bool {
-			delayed := p.servesForm(delay.form) || !p.hasTestedDelays() && delay.form.written() && p.Delay == delay.form
-			return !delayed && !c.m.mayBeHeld(p, pending, created)
-		})
+	for i := range c.peers {
+		p := &c.peers[i]
+		h := c.m.holdAt(p, created)
+		report := func(s schedule) { c.each(s.place(), notADelay, func(other *Peer) bool { return other == p }) }
+		if !h.mayBeHeld() {
+			// live: other brokers' delays: Go to Go, delivery delay by x-opt-delivery-delay: Go to Go
+			c.m.eachRequest(p, created, func(r hold) {
+				if !r.mayBeHeld() && (r.form == DelayUnset || p.ignores(r.form)) { // delays reports a wrong type
+					report(r.by)
+				}
+			})
+		}
+		for _, name := range []string{"ScheduledEnqueueTimeUtc", nameRabbitDelay, "JMSDeliveryTime"} {
+			property, _ := c.m.find(c.m.ApplicationProperties, wire.String, name, false)
+			annotation, _ := c.m.Annotation(name)
+			if (property != nil || annotation != nil) && (!h.mayBeHeld() || h.by.name == name) { // x-delay needs a plugin
+				// live: other brokers' delays: Go to Go
+				report(schedule{name, property != nil})
+			}
+		}
 	}
 }
 
@@ -366,15 +368,14 @@ func (c *checker) delays() {
 		}
 		forms++
 		n, t := v.number(), v.Type()
-		if form != DelayProperty {
-			// live: delivery delay by x-opt-delivery-delay: Go to Go
-			c.each(in, notADelay, func(p *Peer) bool { return p.ignores(form) })
-		}
 		switch form {
 		case DelayAbsolute:
 			if n.kind == numberTimestamp || n.kind == numberOther && !isFloat(t) {
 				// live: delivery times of other types: Go to Go
-				c.each(in, "got "+t+", want long: the message is delivered at once", func(p *Peer) bool { return p.Delay == DelayAbsolute })
+				c.each(in, "got "+t+", want long: the message is delivered at once", func(p *Peer) bool {
+					created, _ := c.timestamp()
+					return p.Delay == DelayAbsolute && !c.m.holdAt(p, created).mayBeHeld()
+				})
 			}
 			if isFloat(t) || n.kind == numberTooLarge {
 				// qpid-jms-receive: delivery-time-float, delivery-time-double, delivery-time-decimal32, delivery-time-ulong-max
@@ -429,23 +430,6 @@ func (c *checker) unit(in string, n number) {
 
 // isFloat reports whether values of an AMQP type can have fractions.
 func isFloat(t string) bool { return t == "float" || t == "double" || strings.HasPrefix(t, "decimal") }
-
-// ignores reports whether a peer is known to ignore delays in an annotation of this form. Artemis
-// and ActiveMQ support the relative form besides the absolute one; the form of an unknown peer may
-// be unset.
-func (p *Peer) ignores(form DelayForm) bool {
-	switch {
-	case p.Delay == DelayUnset || p.Delay == form:
-		return false
-	case form == DelayRelative && p.Delay == DelayAbsolute:
-		return p.servesForm(DelayAbsolute) && !p.servesForm(form)
-	case form == DelayAbsolute && (p.Delay == DelayEnqueueTime || p.Delay == DelayRelative):
-		return false // used by the first's JMS client, and by a Forwarder to the second
-	case form == DelayRelative || form == DelayAbsolute:
-		return p.Delay != DelayProperty // ActiveMQ, which supports them too
-	}
-	return true
-}
 
 func (c *checker) properties() {
 	for field := range PropertiesField(propertiesFields) {
@@ -676,7 +660,7 @@ func (c *checker) property(in, name string, t wire.Type, size int) {
 	}
 	switch name {
 	case "JMSXUserID", "JMS_AMQP_CONTENT_TYPE", "JMS_AMQP_CONTENT_ENCODING", "JMS_AMQP_TYPED_ENCODING": // shown
-	case "JMSDeliveryTime": // see misplaced
+	case "JMSDeliveryTime": // see holds
 	default:
 		if fieldOf(name) != nil {
 			// qpid-jms-receive: group-jmsxgroupid-as-application-property, property-name-jms-amqp-ttl, property-exists-header-names

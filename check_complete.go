@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -43,7 +44,7 @@ func (p Producer) Complete(m *amqp.Message, now time.Time) (Stamp, error) {
 	}
 	completed, err := c.apply(s)
 	if err == nil {
-		err = checkHeld(completed, &p.Peer, len(c.delays) > 0 || s.DeliveryDelay > 0, now)
+		err = c.checkHeld(completed, &p)
 	}
 	if err != nil {
 		return Stamp{}, err
@@ -89,7 +90,7 @@ func (c *completion) stamp(p Producer, now time.Time) (Stamp, error) {
 	if c.fields.CreationTime != nil {
 		p.NoTimestamp = created == 0
 	}
-	if err := c.readDelays(&p); err != nil {
+	if err := c.readDelays(&p.Peer); err != nil {
 		return Stamp{}, err
 	}
 
@@ -161,53 +162,74 @@ func (c *completion) checkLife(s *Stamp) error {
 	return nil
 }
 
-// readDelays finds the delays that are not yet due. The peer must serve one of them.
-func (c *completion) readDelays(p *Producer) error {
-	serves := func(f DelayForm) bool { return f == p.Peer.Delay || p.Peer.servesForm(f) }
-	served, created := DelayUnset, numberFromTime(c.fields.CreationTime)
+// readDelays finds the delays that are not yet due. The peer must have a form of delay, as for those of a Producer.
+func (c *completion) readDelays(p *Peer) error {
+	created := numberFromTime(c.fields.CreationTime)
 	if created.n <= 0 { // it means none, and counting from it would end every delay
 		created = number{}
 	}
+	byProperty := p.Delay == DelayProperty || p.servesForm(DelayProperty)
 	for _, form := range delayOrder {
 		d := delays{form: form, time: form.numberFrom(c.delayValue(form)), created: created}
-		if form == DelayProperty && !serves(form) && !p.Peer.hasTestedDelays() { // the property is the application's
-			continue
-		}
-		if !d.time.isSet() {
+		if !d.time.isSet() || form == DelayProperty && !byProperty && !p.hasTestedDelays() { // the property is the application's
 			continue
 		}
 		switch request, err := d.request(Some(c.now)); {
 		case err != nil:
 			return err
 		case request.Time > c.now:
-			wellTyped := (d.time.kind == numberTimestamp) == delayForms[form].timestamp
-			if c.delays = append(c.delays, request); served == DelayUnset && serves(form) && wellTyped {
-				served = form
-			}
+			c.delays = append(c.delays, request)
 		case form == DelayProperty:
-			c.propertyOver = serves(form)
+			c.propertyOver = byProperty
 		}
 	}
-	if len(c.delays) == 0 {
+	if len(c.delays) == 0 || c.delays[0].Form == DelayProperty && !byProperty { // a schedule for checkHeld to judge
+		return nil
+	}
+	return c.delayError(p.Delay.unfit(true, "Producer.Peer", ""))
+}
+
+// checkHeld returns an error if the peer would deliver the completed message before its time.
+func (c *completion) checkHeld(m amqp.Message, p *Producer) error {
+	hasRequest := slices.ContainsFunc(requestNames[:], func(name string) bool {
+		return m.ApplicationProperties[name] != nil || annotationOf(&m, name) != nil
+	})
+	if !hasRequest {
+		return nil
+	}
+	m.Data = make([][]byte, len(m.Data)) // they can be long, and no broker looks into them
+	encoded, err := m.MarshalBinary()
+	var raw RawMessage
+	if err != nil || raw.Parse(encoded) != nil { // the send reports that
+		return nil
+	}
+	h := raw.holdAt(&p.Peer, c.now)
+	ownDelay := len(c.delays) > 0 && h.fault == nil && !h.knownJob
+	switch {
+	case h.unlessPlugin: // the caller has said that the Peer supports the delay
+	case ownDelay && (h.timing == timingEarly || h.timing == timingUnknown):
+		advice := ""
+		if form := p.Peer.Delay; form.written() && delayForms[form].timestamp {
+			advice = ": use Producer.DeliveryDelay, or " + form.String() + " with a time.Time"
+		} else if form.written() {
+			advice = ": use Producer.DeliveryDelay, or " + form.String() + " with an int64 of milliseconds"
+		}
+		return c.delayError(ErrUnsupported.because("the peer would ignore it and deliver at once" + advice))
+	case h.timing == timingEarly:
+		return h.refusal(&p.Peer, "")
+	case ownDelay && h.form != DelayUnset:
+		return c.delayError(h.form.unfit(propertiesOf(&m).CreationTime != nil, "Producer.Peer", "Producer.NoTimestamp"))
+	}
+	return nil
+}
+
+// delayError adds the message's first pending delay to an error, which may be nil.
+func (c *completion) delayError(err error) error {
+	if err == nil {
 		return nil
 	}
 	first := c.delays[0]
-	err := p.Peer.Delay.unfit(true, "Producer.Peer", "")
-	switch {
-	case err != nil:
-	case served == DelayUnset:
-		want := " with an int64 of milliseconds"
-		if delayForms[p.Peer.Delay].timestamp {
-			want = " with a time.Time"
-		}
-		err = ErrUnsupported.because("the peer would ignore it and deliver at once: use Producer.DeliveryDelay, or " + p.Peer.Delay.String() + want)
-	default:
-		err = served.unfit(!p.NoTimestamp || c.fields.CreationTime != nil, "Producer.Peer", "Producer.NoTimestamp")
-	}
-	if err != nil {
-		return &ValueError{What: "delivery time", Value: strconv.FormatInt(first.Time, 10), Err: fmt.Errorf("requested by %v: %w", first.Form, err)}
-	}
-	return nil
+	return &ValueError{What: "delivery time", Value: strconv.FormatInt(first.Time, 10), Err: fmt.Errorf("requested by %v: %w", first.Form, err)}
 }
 
 // delayValue returns the annotation or property of the message for a form of delay, or nil.

@@ -42,9 +42,11 @@ func (s *consumption) outputDeadLetter(_ context.Context, d *work) error {
 // the body of a new message, so that nothing holds up a dead letter.
 func (s *consumption) appendDeadLetter(k *connection, dst []byte, d *work) ([]byte, error) {
 	from, to, why := k.complete(s.workers.Consumer), s.options.DeadLetter, summary(d.err)
-	b, err := from.appendDeadLetter(dst, d.view.Encoded(), to, why, time.Now())
-	if err == nil && k.checkFaults(b[len(dst):], to, time.Now()) != nil {
-		return from.appendWrappedDeadLetter(dst, d.view.Encoded(), to, why, time.Now())
+	now := time.Now()
+	b, err := from.appendDeadLetter(dst, d.view.Encoded(), to, why, now)
+	var m RawMessage
+	if err == nil && m.Parse(b[len(dst):]) == nil && k.checkFaults(&m, hold{}, sending{to: to, now: now}) != nil {
+		return from.appendWrappedDeadLetter(dst, d.view.Encoded(), to, why, now)
 	}
 	return b, err
 }

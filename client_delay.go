@@ -7,38 +7,37 @@ import (
 	"time"
 )
 
-// checkDelay returns an error if an encoded message has a delay that the peer would ignore (AMQ-8320).
+// checkHold acts on whether the broker holds a message back (AMQ-8320), before the message's other faults are
+// checked. It returns an error if the broker would deliver the message early.
+func (k *connection) checkHold(h hold, s sending) error {
+	switch {
+	case h.timing != timingEarly:
+		return nil
+	case h.fault != nil && !k.isIdentified():
+		return nil // checkFaults warns
+	case h.fault == nil && s.forwarded:
+		return nil // a schedule stays on a message that Classic has delivered, and would stop a relay for good
+	case h.unlessPlugin && k.options.AssumeScheduler:
+		return nil
+	case k.detected.servesForm(k.peer.Delay):
+		return h.refusal(&k.detected, ": use Producer.DeliveryDelay")
+	}
+	return h.refusal(&k.detected, "")
+}
+
+// checkDelay returns an error if an encoded message has a delay that needs a scheduler, and none runs.
 func (k *connection) checkDelay(ctx context.Context, encoded []byte) error {
-	if !k.probes || !isDelayed(encoded) {
+	var m RawMessage
+	if !k.probes || m.Parse(encoded) != nil || m.holdAt(&k.detected, time.Now().UnixMilli()).form == DelayUnset {
 		return nil
 	}
 	return k.checkScheduler(ctx)
 }
 
-// isDelayed reports whether a message that the Client has encoded is not due yet.
-func isDelayed(encoded []byte) bool {
-	var m RawMessage
-	if m.Parse(encoded) != nil {
-		return false
-	}
-	now := time.Now()
-	delay, err := m.DelayRequest(now)
-	return err != nil || !delay.Due(now) // Classic converts a delay of the wrong type
-}
-
-// waitsAt reports whether the message is not due yet, because of a delay or of a schedule that the peer
-// serves.
-func (m *RawMessage) waitsAt(p *Peer, now time.Time) bool {
-	delay, err := m.DelayRequest(now)
-	return err == nil && !delay.Due(now) || slices.ContainsFunc(m.schedules(now.UnixMilli()), func(s schedule) bool {
-		return p.servesSchedule(s) && (s.name != propertyScheduledDelay || delay.Form != DelayProperty) // which was found due
-	})
-}
-
-// hasOwnSchedule reports whether an encoded message is delayed in a form that may be specific to this broker.
-func (k *connection) hasOwnSchedule(encoded []byte) bool {
-	var m RawMessage
-	return m.Parse(encoded) == nil && m.mayBeHeld(&k.detected, nil, time.Now().UnixMilli())
+// repeatingSchedules are ActiveMQ Classic's own schedules, which say more than when to start.
+var repeatingSchedules = [...]schedule{
+	{"AMQ_SCHEDULED_PERIOD", true}, {"AMQ_SCHEDULED_REPEAT", true}, {"AMQ_SCHEDULED_CRON", true},
+	{annotationPeriod, false}, {"x-opt-delivery-repeat", false}, {annotationCron, false},
 }
 
 // mayFailAfterCommit reports whether an encoded message has a schedule that can make the broker reject a
@@ -52,52 +51,17 @@ func (k *connection) mayFailAfterCommit(encoded []byte) bool {
 	return slices.ContainsFunc(repeatingSchedules[:], func(s schedule) bool { return m.waits(s, now) })
 }
 
-// checkSchedules returns an error if an encoded message has schedules, and the broker serves neither any of
-// these schedules nor the producer's delay. delayed says whether the producer has set a delay.
-func (k *connection) checkSchedules(ctx context.Context, encoded []byte, delayed bool) error {
-	served := k.detected.servesForm(k.peer.Delay)
-	if delayed && (served || k.options.AssumeScheduler) {
-		return nil
-	}
-	var m RawMessage
-	if err := m.Parse(encoded); err != nil {
-		return err
-	}
-	now := time.Now().UnixMilli()
-	pending := m.schedules(now)
-	if delayed { // this property is then the producer's delay, which is left to warnOfDelay
-		pending = slices.DeleteFunc(pending, func(s schedule) bool { return s == schedule{propertyScheduledDelay, true} })
-	}
-	refuse := func(advice string) error {
-		why := k.detected.Product + " would ignore it and deliver at once" + advice
-		return &ValueError{What: pending[0].section(), Value: quote(pending[0].name), Err: ErrUnsupported.because(why)}
-	}
-	switch {
-	case len(pending) == 0 || !k.detected.hasTestedDelays():
-	case !m.mayBeHeld(&k.detected, pending, now):
-		if served {
-			return refuse(": use Producer.DeliveryDelay")
-		}
-		return refuse("")
-	case m.isKnownJob(&k.detected):
-		return refuse(": remove the property " + propertyJobID)
-	case k.probes:
-		return k.checkScheduler(ctx)
-	}
-	return nil
-}
-
 // warnOfDelay logs a delay that the broker does not serve by default. The message is not refused, because the
 // broker may serve the delay through a setting or plugin that the Client cannot see.
-func (k *connection) warnOfDelay(to Destination, form DelayForm) {
+func (k *connection) warnOfDelay(m *RawMessage, h hold, to Destination) {
 	switch {
 	case k.options.AssumeScheduler:
-	case k.detected.hasTestedDelays() && !k.detected.servesForm(form):
+	case h.timing == timingIfPlugin && h.form != DelayUnset:
 		k.warnedOfForm.Do(func() {
 			k.log.Warn("amqpjms: the broker ignores this form of delay and delivers at once: leave ClientOptions.Peer unset, "+
-				"or set ClientOptions.AssumeScheduler if a plugin serves it", "address", k.address, "product", k.detected.Product, "form", form.String())
+				"or set ClientOptions.AssumeScheduler if a plugin serves it", "address", k.address, "product", k.detected.Product, "form", h.form.String())
 		})
-	case k.detected.dropsDelayed(to):
+	case k.detected.dropsDelayed(to) && (h.timing == timingHeld || m.waits(schedule{annotationNotBefore, false}, 0)): // even a past time
 		k.warnedOfTopic.Do(func() {
 			k.log.Warn("amqpjms: Broker-J discards delayed messages to a topic unless its context variable queue.holdOnPublishEnabled is true: "+
 				"set that, and then ClientOptions.AssumeScheduler", "address", k.address, "destination", quoteDestination(to))

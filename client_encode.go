@@ -40,14 +40,11 @@ func forwardEncoder(ctx context.Context, to Destination, v View) encoder {
 		if err != nil {
 			return dst, withClientPeer(err, "(Forwarder.To)")
 		}
-		encoded := b[len(dst):]
-		if err := k.checkFaults(encoded, to, now); err != nil {
+		s := sending{to: to, now: now, form: forwardedForm(k.peer.Delay), forwarded: true}
+		if err := k.check(ctx, b[len(dst):], s); err != nil {
 			return dst, err
 		}
-		if k.detected.dropsDelayed(to) && (isDelayed(encoded) || k.hasOwnSchedule(encoded)) {
-			k.warnOfDelay(to, DelayAbsolute)
-		}
-		return b, k.checkDelay(ctx, encoded)
+		return b, nil
 	}
 }
 
@@ -80,56 +77,60 @@ func (k *connection) encode(ctx context.Context, dst []byte, p Producer, m *Mess
 	if err != nil {
 		return dst, Stamp{}, withConvertedTypes(err)
 	}
-	if namesSchedule(m.Properties) || namesSchedule(m.Annotations) {
-		if err := k.checkSchedules(ctx, b[len(dst):], s.DeliveryDelay > 0); err != nil {
-			return dst, Stamp{}, err
-		}
-	}
-	if err := k.checkFaults(b[len(dst):], p.Destination, now); err != nil {
-		return dst, Stamp{}, err
-	}
-	switch {
-	case s.DeliveryDelay > 0:
-		k.warnOfDelay(p.Destination, k.peer.Delay)
-	case len(m.Annotations) > 0 && k.detected.dropsDelayed(p.Destination) && k.hasOwnSchedule(b[len(dst):]):
-		k.warnOfDelay(p.Destination, DelayAbsolute)
-	}
-	if err := k.checkDelay(ctx, b[len(dst):]); err != nil {
+	if err := k.check(ctx, b[len(dst):], sending{to: p.Destination, now: now, form: written.Peer.Delay}); err != nil {
 		return dst, Stamp{}, err
 	}
 	return b, s, nil
 }
 
-// checkFaults returns an error if the broker would lose an encoded message, deliver it early, or close the
-// link because of it. Other faults get a warning, once for each kind of fault and connection. If the broker
-// has not named its product, so that only ClientOptions.Peer identifies it, every fault gets just a warning.
-func (k *connection) checkFaults(encoded []byte, to Destination, now time.Time) error {
+// A sending holds what the checks of a message know besides its bytes.
+type sending struct {
+	to        Destination
+	now       time.Time
+	form      DelayForm // in which the Client has written a delay, if there is one
+	forwarded bool
+}
+
+// check returns an error if the broker would lose an encoded message, deliver it early, or close the link because
+// of it. It logs what else the broker may mistreat.
+func (k *connection) check(ctx context.Context, encoded []byte, s sending) error {
 	var m RawMessage
-	if k.detected.faults() == nil || m.Parse(encoded) != nil {
+	if !k.detected.hasTestedDelays() || m.Parse(encoded) != nil { // nothing is known of other products
 		return nil
 	}
-	found := slices.DeleteFunc(m.findings(&k.detected, now.UnixMilli()), func(f finding) bool {
+	broker := k.detected
+	broker.Delay = s.form
+	h := m.holdAt(&broker, s.now.UnixMilli())
+	if err := k.checkHold(h, s); err != nil {
+		return err
+	}
+	if err := k.checkFaults(&m, h, s); err != nil {
+		return err
+	}
+	k.warnOfDelay(&m, h, s.to)
+	if k.probes && h.timing != timingDue && (h.form != DelayUnset || !s.forwarded) { // Forward passes schedules on
+		return k.checkScheduler(ctx)
+	}
+	return nil
+}
+
+// checkFaults returns an error if the broker would lose a message, or close the link because of it. Other faults
+// get a warning, once for each kind of fault and connection. If the broker has not named its product, so that only
+// ClientOptions.Peer identifies it, every fault gets just a warning.
+func (k *connection) checkFaults(m *RawMessage, h hold, s sending) error {
+	found := slices.DeleteFunc(m.findings(&k.detected, s.now.UnixMilli()), func(f finding) bool {
 		return f.harm == harmRejected || f.spares != nil && f.spares(&k.detected)
 	})
-	if len(found) == 0 {
-		return nil
-	}
-	waits := m.waitsAt(&k.detected, now)
 	for _, f := range found {
-		if early := f.harm == harmEarly || f.harm == harmUnread && waits; (early || f.harm == harmFatal) && k.isIdentified() {
-			what, name := f.place()
-			why := "at " + k.detected.Product + ", " + f.effect + "; " + f.remedy
-			if early || waits { // the broker cannot serve the delay of such a message
-				return &ValueError{What: what, Value: name, Err: ErrUnsupported.because(why)}
-			}
-			return invalid(what, name, why)
+		if f.harm == harmFatal && k.isIdentified() {
+			return f.refusal(&k.detected, h.form != DelayUnset || h.mayBeHeld())
 		}
 	}
 	for _, f := range found {
 		if _, warned := k.warnedOfFaults.LoadOrStore(f.fault, nil); !warned {
 			what, name := f.place()
 			k.log.Warn("amqpjms: the broker may mistreat a message, which is sent all the same: "+f.effect+"; "+f.remedy,
-				"address", k.address, "product", k.detected.Product, "destination", quoteDestination(to), "part", what+" "+name)
+				"address", k.address, "product", k.detected.Product, "destination", quoteDestination(s.to), "part", what+" "+name)
 		}
 	}
 	return nil

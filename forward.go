@@ -51,11 +51,16 @@ func (f *Forwarder) delay(d *delays, now time.Time) (DelayRequest, error) {
 		return DelayRequest{}, &ValueError{What: "delivery time", Value: strconv.FormatInt(request.Time, 10),
 			Err: ErrUnsupported.mark(fmt.Errorf("requested by %v, not due, and the peer cannot delay (Forwarder.To)", request.Form))}
 	}
-	request.Form = DelayAbsolute
-	if f.To.Delay == DelayEnqueueTime {
-		request.Form = DelayEnqueueTime
-	}
+	request.Form = forwardedForm(f.To.Delay)
 	return request, nil
+}
+
+// forwardedForm returns the form in which a delay is forwarded to a peer whose own form is given.
+func forwardedForm(own DelayForm) DelayForm {
+	if own == DelayEnqueueTime {
+		return own
+	}
+	return DelayAbsolute
 }
 
 // annotation returns the annotation for a request that is forwarded to a broker now.

@@ -150,33 +150,58 @@ func (p *Peer) servesForm(f DelayForm) bool {
 	return false
 }
 
-// A schedule is a request for later delivery in a broker's own spelling.
+// A schedule is an annotation or property that asks for later delivery: a form of delay, or a broker's own spelling.
 type schedule struct {
 	name     string
 	property bool // an application property, not a message annotation
 }
 
-// servesSchedule is servesForm for a schedule. Artemis does not read its own spelling from AMQP.
-func (p *Peer) servesSchedule(s schedule) bool {
-	prefix := "x-opt-"
+// section returns "property" or "annotation".
+func (s schedule) section() string {
 	if s.property {
-		prefix = "AMQ_SCHEDULED_"
+		return "property"
 	}
-	return p.Product == productActiveMQ && strings.HasPrefix(s.name, prefix)
+	return "annotation"
 }
 
-// annotationNotBefore is Broker-J's own spelling of a delivery time.
-const annotationNotBefore = "x-qpid-not-valid-before"
-
-// ownSchedules returns the spellings that the product or a plugin may serve, though no live test shows it.
-func (p *Peer) ownSchedules() []schedule {
-	switch {
-	case p.isRabbitMQ():
-		return []schedule{{"x-delay", false}, {"x-delay", true}}
-	case p.Product == productBrokerJ:
-		return []schedule{{annotationNotBefore, false}}
+// form returns the form of delay that is spelled like s, or DelayUnset.
+func (s schedule) form() DelayForm {
+	for _, f := range delayOrder {
+		if s == (schedule{delayForms[f].name, delayForms[f].property}) {
+			return f
+		}
 	}
-	return nil
+	return DelayUnset
+}
+
+const (
+	annotationNotBefore = "x-qpid-not-valid-before" // Broker-J's own spelling of a delivery time
+	nameRabbitDelay     = "x-delay"                 // an annotation or property for a plugin of RabbitMQ
+)
+
+// mayRead reports whether a schedule is a request to this peer. The two names above are data for other products,
+// and the name of a delay's annotation is data as a property.
+func (p *Peer) mayRead(s schedule) bool {
+	switch s.name {
+	case nameRabbitDelay:
+		return p.isRabbitMQ()
+	case annotationNotBefore:
+		return p.Product == productBrokerJ && !s.property
+	case AnnotationDeliveryTime, AnnotationEnqueueTime, AnnotationDeliveryDelay:
+		return !s.property
+	}
+	return true
+}
+
+// servesSchedule is servesForm for a broker's own spelling. Artemis does not read its own from AMQP.
+func (p *Peer) servesSchedule(s schedule) bool {
+	switch {
+	case p.Product == productActiveMQ && s.property:
+		return strings.HasPrefix(s.name, "AMQ_SCHEDULED_")
+	case p.Product == productActiveMQ:
+		return strings.HasPrefix(s.name, "x-opt-")
+	}
+	return p.Product == productBrokerJ && s == schedule{annotationNotBefore, false}
 }
 
 // lacksTransactions reports whether the peer is known to have no coordinator, so that none is asked for.

@@ -158,7 +158,7 @@ func TestClientWarnsOfDoubtfulTimes(t *testing.T) {
 		"forwarded when due":   {to: topic, forward: true, text: hold},
 		"Broker-J's time":      {to: topic, notBefore: 1 << 42, text: hold, want: 2},
 		"that time forwarded":  {to: topic, notBefore: 1 << 42, forward: true, text: hold, want: 2},
-		"that time when past":  {to: topic, notBefore: 5, text: hold},
+		"that time when past":  {to: topic, notBefore: 5, text: hold, want: 2}, // Broker-J takes any number for a delay
 		"scheduler assumed":    {to: topic, delay: time.Second, assume: true, text: hold},
 		"no delay":             {to: topic, text: hold},
 		"delay to a queue":     {to: queue, delay: time.Second, text: "delay"},
@@ -187,5 +187,39 @@ func TestClientWarnsOfDoubtfulTimes(t *testing.T) {
 			}
 		}
 		require.Equal(t, row.want, strings.Count(g.logs.String(), row.text), g.logs.String())
+	})
+}
+
+// A Peer that the user has chosen does not change what the broker makes of a message.
+func TestClientForwardsPastTimeForTheDetectedBroker(t *testing.T) {
+	type row struct {
+		product   string
+		chosen    amqpjms.Peer
+		timestamp bool
+	}
+	withRigs(t, map[string]row{
+		"Broker-J":                   {product: brokerJProduct, timestamp: true},
+		"Broker-J without a product": {product: brokerJProduct, chosen: amqpjms.Peer{Delay: amqpjms.DelayAbsolute}, timestamp: true},
+		"Artemis":                    {product: artemisProduct},
+		"Artemis taken for Broker-J": {product: artemisProduct, chosen: amqpjms.BrokerJ()},
+	}, func(t *testing.T, g *rig, row row) {
+		g.broker.Product, g.options.Peer = row.product, row.chosen
+		g.dial()
+		past := &amqp.Message{Value: "1", Annotations: amqp.Annotations{amqpjms.AnnotationDeliveryTime: int64(5)}}
+		require.NoError(t, g.Forward(t.Context(), amqpjms.Queue.Named("q"), viewAsReceived(past)))
+		_, isTimestamp := g.stored("q")[0].Annotations[amqpjms.AnnotationDeliveryTime].(time.Time)
+		require.Equal(t, row.timestamp, isTimestamp)
+		require.NotContains(t, g.logs.String(), "WARN")
+	})
+}
+
+func TestClientWarnsOfForwardedDelayThatNeedsAPlugin(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.announce(namedRabbit, "4.2.5")
+		g.options.Peer.Delay = amqpjms.DelayAbsolute
+		g.dial()
+		delayed := &amqp.Message{Value: "1", Annotations: amqp.Annotations{amqpjms.AnnotationDeliveryTime: time.Now().Add(time.Hour).UnixMilli()}}
+		require.NoError(t, g.Forward(t.Context(), amqpjms.Queue.Named("q"), viewAsReceived(delayed)))
+		require.Contains(t, g.logs.String(), "ignores this form of delay")
 	})
 }
