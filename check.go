@@ -518,6 +518,8 @@ func (c *checker) field(field PropertiesField, v RawValue, t wire.Type) {
 			// live: groups: one consumer each, in order
 			c.defect(in, product, "ignored: no message groups")
 		}
+		// live: TestConverted
+		c.defect(in, productRabbitMQ, "the app_id of AMQP 0-9-1: a Client or Workers handles the messages with one value in order, unless Key is set")
 		if text, _ := v.Text(); text == "" {
 			// service-bus: go-session-empty
 			c.defect(in, productServiceBus, "empty: a queue with sessions refuses it")
