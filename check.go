@@ -267,7 +267,7 @@ func (c *checker) holds() {
 	for i := range c.peers {
 		p := &c.peers[i]
 		h := c.m.holdAt(p, created)
-		report := func(s schedule) { c.each(s.place(), notADelay, func(other *Peer) bool { return other == p }) }
+		report := func(s spelling) { c.each(s.place(), notADelay, func(other *Peer) bool { return other == p }) }
 		if !h.mayBeHeld() {
 			// live: other brokers' delays: Go to Go, delivery delay by x-opt-delivery-delay: Go to Go
 			c.m.eachRequest(p, created, func(r hold) {
@@ -281,14 +281,14 @@ func (c *checker) holds() {
 			annotation, _ := c.m.Annotation(name)
 			if (property != nil || annotation != nil) && (!h.mayBeHeld() || h.by.name == name) { // x-delay needs a plugin
 				// live: other brokers' delays: Go to Go
-				report(schedule{name, property != nil})
+				report(spelling{name, property != nil})
 			}
 		}
 	}
 }
 
 // place returns the In of a Problem.
-func (s schedule) place() string {
+func (s spelling) place() string {
 	if s.property {
 		return "property " + quote(s.name)
 	}
@@ -519,7 +519,7 @@ func (c *checker) field(field PropertiesField, v RawValue, t wire.Type) {
 			c.defect(in, product, "ignored: no message groups")
 		}
 		// live: TestConverted
-		c.defect(in, productRabbitMQ, "the app_id of AMQP 0-9-1: a Client or Workers handles the messages with one value in order, unless Key is set")
+		c.defect(in, productRabbitMQ, "may be the app_id of an AMQP 0-9-1 sender: a Client then handles all of its messages one at a time, unless ConsumeOptions.Key is set")
 		if text, _ := v.Text(); text == "" {
 			// service-bus: go-session-empty
 			c.defect(in, productServiceBus, "empty: a queue with sessions refuses it")

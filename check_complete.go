@@ -90,7 +90,7 @@ func (c *completion) stamp(p Producer, now time.Time) (Stamp, error) {
 	if c.fields.CreationTime != nil {
 		p.NoTimestamp = created == 0
 	}
-	if err := c.readDelays(&p.Peer); err != nil {
+	if err := c.readDelays(&p.Peer, p.DeliveryDelay > 0); err != nil {
 		return Stamp{}, err
 	}
 
@@ -163,7 +163,8 @@ func (c *completion) checkLife(s *Stamp) error {
 }
 
 // readDelays finds the delays that are not yet due. The peer must have a form of delay, as for those of a Producer.
-func (c *completion) readDelays(p *Peer) error {
+// delayed says whether the Producer has a delay of its own.
+func (c *completion) readDelays(p *Peer, delayed bool) error {
 	created := numberFromTime(c.fields.CreationTime)
 	if created.n <= 0 { // it means none, and counting from it would end every delay
 		created = number{}
@@ -177,16 +178,18 @@ func (c *completion) readDelays(p *Peer) error {
 		switch request, err := d.request(Some(c.now)); {
 		case err != nil:
 			return err
-		case request.Time > c.now:
+		case request.Time <= c.now:
+			c.propertyOver = form == DelayProperty && byProperty
+		case form != DelayProperty || byProperty:
 			c.delays = append(c.delays, request)
-		case form == DelayProperty:
-			c.propertyOver = byProperty
+		case delayed && len(c.delays) == 0: // otherwise the property is a schedule, for checkHeld to judge
+			return request.refused(errIgnored(p))
 		}
 	}
-	if len(c.delays) == 0 || c.delays[0].Form == DelayProperty && !byProperty { // a schedule for checkHeld to judge
+	if len(c.delays) == 0 {
 		return nil
 	}
-	return c.delayError(p.Delay.unfit(true, "Producer.Peer", ""))
+	return c.delays[0].refused(p.Delay.unfit(true, "Producer.Peer", ""))
 }
 
 // checkHeld returns an error if the peer would deliver the completed message before its time.
@@ -206,30 +209,34 @@ func (c *completion) checkHeld(m amqp.Message, p *Producer) error {
 	h := raw.holdAt(&p.Peer, c.now)
 	ownDelay := len(c.delays) > 0 && h.fault == nil && !h.knownJob
 	switch {
-	case h.unlessPlugin: // the caller has said that the Peer supports the delay
 	case ownDelay && (h.timing == timingEarly || h.timing == timingUnknown):
-		advice := ""
-		if form := p.Peer.Delay; form.written() && delayForms[form].timestamp {
-			advice = ": use Producer.DeliveryDelay, or " + form.String() + " with a time.Time"
-		} else if form.written() {
-			advice = ": use Producer.DeliveryDelay, or " + form.String() + " with an int64 of milliseconds"
-		}
-		return c.delayError(ErrUnsupported.because("the peer would ignore it and deliver at once" + advice))
+		return c.delays[0].refused(errIgnored(&p.Peer))
 	case h.timing == timingEarly:
 		return h.refusal(&p.Peer, "")
 	case ownDelay && h.form != DelayUnset:
-		return c.delayError(h.form.unfit(propertiesOf(&m).CreationTime != nil, "Producer.Peer", "Producer.NoTimestamp"))
+		return c.delays[0].refused(h.form.unfit(propertiesOf(&m).CreationTime != nil, "Producer.Peer", "Producer.NoTimestamp"))
 	}
 	return nil
 }
 
-// delayError adds the message's first pending delay to an error, which may be nil.
-func (c *completion) delayError(err error) error {
-	if err == nil {
+// errIgnored returns the reason to refuse a delay that a peer would ignore.
+func errIgnored(p *Peer) error {
+	why := "the peer would ignore it and deliver at once"
+	switch {
+	case p.Delay == DelayEnqueueTime:
+		why += ": use Producer.DeliveryDelay, or " + p.Delay.String() + " with a time.Time"
+	case p.Delay.written():
+		why += ": use Producer.DeliveryDelay, or " + p.Delay.String() + " with an int64 of milliseconds"
+	}
+	return ErrUnsupported.because(why)
+}
+
+// refused returns the error for a delay of the caller, or nil if there is no reason.
+func (d DelayRequest) refused(why error) error {
+	if why == nil {
 		return nil
 	}
-	first := c.delays[0]
-	return &ValueError{What: "delivery time", Value: strconv.FormatInt(first.Time, 10), Err: fmt.Errorf("requested by %v: %w", first.Form, err)}
+	return &ValueError{What: "delivery time", Value: strconv.FormatInt(d.Time, 10), Err: fmt.Errorf("requested by %v: %w", d.Form, why)}
 }
 
 // delayValue returns the annotation or property of the message for a form of delay, or nil.

@@ -11,54 +11,55 @@ import (
 // This file answers whether a broker holds a message back until its time (AMQ-8320). Check reports the answer,
 // Complete refuses by it, and the Client refuses, warns or tests the scheduler.
 
-// A timing says when a peer delivers a message. Of two that are not due, the greater is the safer.
+// A timing says when a peer would deliver a message. Of two that are not due, the greater is the safer.
 type timing uint8
 
 const (
 	timingDue         timing = iota // the message asks for no later time
-	timingEarly                     // the peer delivers it before its time
+	timingEarly                     // the peer ignores the request
 	timingUnknown                   // the peer is not known to support or to ignore the request
 	timingIfPlugin                  // the product ignores the request, but a plugin may support it
-	timingIfScheduler               // the peer holds it if its scheduler runs, which it does not announce
+	timingIfScheduler               // the peer holds the message if its scheduler runs, which it does not announce
 	timingHeld
 )
 
-// A hold says what a peer does with a request for later delivery, or with a whole message.
+// A hold says what a peer does with a request for later delivery, or with a whole message. A request is either a
+// delay in one of the forms, which JMS reads as JMSDeliveryTime, or a schedule in a broker's own spelling.
 type hold struct {
 	timing timing
-	by     schedule  // the annotation or property that asks for later delivery
-	form   DelayForm // of by, or DelayUnset if it is a broker's own schedule
-	until  int64     // the end of a delay in a form
-
-	unlessPlugin bool // the peer ignores the schedule, but a plugin may support the delay beside it
+	by     spelling  // of the request
+	form   DelayForm // of a delay, or DelayUnset for a schedule
+	until  int64     // when the request ends
 
 	// What makes the peer ignore a request that it otherwise supports.
 	fault    *finding
 	knownJob bool
+
+	ignored spelling // a schedule that the peer ignores, beside a delay that needs a plugin
 }
 
-// holdAt returns whether a peer holds the message back, if it is sent at a time in milliseconds. The request
-// that decides is the delay that JMS reads, or else the safest schedule.
+// holdAt returns whether a peer holds the message back, if it is sent at a time in milliseconds. If the message has
+// several requests, the safest delay decides, unless it ends before the JMSDeliveryTime. Without a delay, the safest
+// schedule decides.
 func (m *RawMessage) holdAt(p *Peer, now int64) hold {
-	var delay, own hold
-	var due int64 // JMSDeliveryTime
+	var delay, schedule hold
+	var deliveryTime int64
 	m.eachRequest(p, now, func(r hold) {
 		if r.form == DelayUnset {
-			own = own.orSafer(r)
+			schedule = schedule.orSafer(r)
 			return
 		}
-		due = cmp.Or(due, r.until)
-		if r.until >= due { // a shorter delay would end early
+		deliveryTime = cmp.Or(deliveryTime, r.until)
+		if r.until >= deliveryTime {
 			delay = delay.orSafer(r)
 		}
 	})
-	h := delay
-	if delay.timing == timingDue || delay.timing == timingIfPlugin && own.timing == timingEarly {
-		h = own
-		h.unlessPlugin = delay.timing == timingIfPlugin
-	}
+	h := cmp.Or(delay, schedule)
 	if h.timing <= timingEarly {
 		return h
+	}
+	if h.timing == timingIfPlugin && schedule.timing == timingEarly {
+		h.ignored = schedule.by
 	}
 	if m.isKnownJob(p) {
 		h.timing, h.knownJob = timingEarly, true
@@ -83,7 +84,7 @@ func (h hold) orSafer(other hold) hold {
 // mayBeHeld reports whether there is a reason to think that the peer holds the message. One broker's own schedule
 // is no such reason at an unknown peer.
 func (h hold) mayBeHeld() bool {
-	return h.timing > timingUnknown || h.timing == timingUnknown && h.form != DelayUnset
+	return h.timing > timingUnknown && h.ignored == spelling{} || h.timing == timingUnknown && h.form != DelayUnset
 }
 
 // refusal returns the error for a message that the peer would deliver early.
@@ -95,7 +96,8 @@ func (h hold) refusal(p *Peer, advice string) error {
 		advice = ": remove the property " + propertyJobID
 	}
 	why := cmp.Or(p.Product, "the peer") + " would ignore it and deliver at once" + advice
-	return &ValueError{What: h.by.section(), Value: quote(h.by.name), Err: ErrUnsupported.because(why)}
+	part := cmp.Or(h.ignored, h.by)
+	return &ValueError{What: part.section(), Value: quote(part.name), Err: ErrUnsupported.because(why)}
 }
 
 // refusal returns the error for a message with the fault. If the message is delayed, the peer cannot support that.
@@ -119,39 +121,51 @@ var requestNames = [...]string{
 // eachRequest calls f for each annotation or property that asks the peer for delivery after now. It makes one
 // pass over both sections, and takes what is malformed for absent.
 func (m *RawMessage) eachRequest(p *Peer, now int64, f func(hold)) {
-	annotations, properties := requestsIn(m.MessageAnnotations, wire.Symbol), requestsIn(m.ApplicationProperties, wire.String)
-	judge := func(s schedule, v RawValue) {
-		if v == nil || !p.mayRead(s) {
+	var annotations, properties requestValues
+	inAnnotations := annotations.read(m.MessageAnnotations, wire.Symbol)
+	inProperties := properties.read(m.ApplicationProperties, wire.String)
+	if !inAnnotations && !inProperties {
+		return
+	}
+	judge := func(s spelling, v RawValue) {
+		if v == nil || !p.mayRead(s, v.typ()) {
 			return
 		}
 		r := hold{by: s, form: s.form(), until: m.endOf(s, v, now)}
 		if r.until <= now {
 			return
 		}
-		if r.form == DelayProperty && p.Delay != r.form && !p.servesForm(r.form) { // it is only another broker's schedule
+		if r.form == DelayProperty && p.Delay != r.form && !p.servesForm(r.form) { // it is only another broker's spelling
 			r.form = DelayUnset
 		}
 		r.timing = p.timingOf(r, v.typ())
 		f(r)
 	}
 	for i, name := range requestNames {
-		judge(schedule{name, false}, annotations[i])
-		judge(schedule{name, true}, properties[i])
+		judge(spelling{name, false}, annotations[i])
+		judge(spelling{name, true}, properties[i])
 	}
 }
 
-// requestsIn returns the first value that a section has for each of requestNames.
-func requestsIn(section []byte, keyType wire.Type) (values [len(requestNames)]RawValue) {
+// requestValues has the first value of each of requestNames in a section.
+type requestValues [len(requestNames)]RawValue
+
+// read reads a section whose keys have a type, and reports whether it has any of the names.
+func (values *requestValues) read(section []byte, keyType wire.Type) (found bool) {
 	var r wire.Reader
 	for _, n := enterMap(&r, section); n > 0 && r.Err() == nil; n-- {
 		key, value := RawValue(r.Value()), r.Value()
-		name, _ := key.text(keyType)
+		if key.typ() != keyType {
+			continue
+		}
+		text := wire.NewReader(key[1:])
+		name := text.ElementData(key[0])
 		i := slices.IndexFunc(requestNames[:], func(known string) bool { return known == string(name) })
 		if i >= 0 && values[i] == nil {
-			values[i] = value
+			values[i], found = value, true
 		}
 	}
-	return values
+	return found
 }
 
 // timingOf returns what the peer does with a request that is not due, and whose value has a type.
@@ -194,7 +208,7 @@ func (p *Peer) ignores(form DelayForm) bool {
 
 // endOf returns the time until which a value asks the message to wait, or 0 if it asks for nothing. A value that
 // names no time, such as a cron entry or a period, never ends.
-func (m *RawMessage) endOf(s schedule, raw RawValue, now int64) int64 {
+func (m *RawMessage) endOf(s spelling, raw RawValue, now int64) int64 {
 	v := rawValueOf(s.section(), s.name, raw)
 	n, err := v.Long()
 	if v.s.typ == wire.Timestamp {
@@ -222,7 +236,7 @@ func (m *RawMessage) endOf(s schedule, raw RawValue, now int64) int64 {
 }
 
 // waits reports whether the message asks for delivery after now by a schedule.
-func (m *RawMessage) waits(s schedule, now int64) bool {
+func (m *RawMessage) waits(s spelling, now int64) bool {
 	v, _ := m.Annotation(s.name) // a malformed one counts as absent
 	if s.property {
 		v = m.trace(s.name).wire

@@ -30,6 +30,7 @@ func TestCheckAndCompleteAgreeOnWhatIsHeld(t *testing.T) {
 		{"schedule beside another broker's", ActiveMQ(), amqp.Annotations{"x-delay": hour}, properties{"AMQ_SCHEDULED_CRON": cron}, false},
 		{"Classic's delay beside Broker-J's time", BrokerJ(), amqp.Annotations{annotationNotBefore: sent + hour}, properties{delay: hour}, false},
 		{"Classic's delay beside Broker-J's past time", BrokerJ(), amqp.Annotations{annotationNotBefore: int64(5)}, properties{delay: hour}, true},
+		{"Classic's delay beside Broker-J's time as a timestamp", BrokerJ(), amqp.Annotations{annotationNotBefore: *afterSend(hour)}, properties{delay: hour}, true},
 		{"Classic's delay alone", BrokerJ(), nil, properties{delay: hour}, true},
 		{"Classic's delay as text", Artemis(), nil, properties{delay: "3600000"}, true},
 		{"Classic's delay beside a supported one", Artemis(), amqp.Annotations{at: sent + hour}, properties{delay: hour}, false},
@@ -64,13 +65,20 @@ func TestCompleteTrustsTheFormThatThePeerNames(t *testing.T) {
 
 func TestCompleteLeavesDelayToRabbitMQsPlugin(t *testing.T) {
 	m := &amqp.Message{Annotations: amqp.Annotations{"x-delay": 5000}, ApplicationProperties: map[string]any{propertyScheduledDelay: 5000}}
-	got, _, err := completed(t, Producer{Peer: RabbitMQ()}, m)
+	got, s, err := completed(t, Producer{Peer: RabbitMQ()}, m)
 	require.NoError(t, err)
+	assert.Zero(t, s.DeliveryDelay, "JMS reads no delay")
 	assert.Equal(t, m.ApplicationProperties, got.ApplicationProperties)
 	assert.Equal(t, 5000, got.Annotations["x-delay"])
 
 	m.Annotations[AnnotationDeliveryTime] = int64(sent + 5000) // which a Producer would not write for RabbitMQ
 	_, _, err = completed(t, Producer{Peer: RabbitMQ()}, m)
+	assert.ErrorIs(t, err, ErrUnsupported)
+}
+
+func TestCompleteDropsNoDelayOfTheProducerForASchedule(t *testing.T) {
+	m := &amqp.Message{Annotations: amqp.Annotations{annotationNotBefore: int64(sent + 1000)}, ApplicationProperties: map[string]any{propertyScheduledDelay: 5000}}
+	_, _, err := completed(t, Producer{Peer: BrokerJ(), DeliveryDelay: time.Hour}, m)
 	assert.ErrorIs(t, err, ErrUnsupported)
 }
 

@@ -154,7 +154,7 @@ func TestCheck(t *testing.T) {
 		}},
 		{"a group", RabbitMQ(), header + `00 53 73 c0 0e 0b 40 40 40 40 40 40 40 40 40 40 a1 01 "g"` + body, []string{
 			"group-id: RabbitMQ: ignored: no message groups",
-			"group-id: RabbitMQ: the app_id of AMQP 0-9-1: a Client or Workers handles the messages with one value in order, unless Key is set",
+			"group-id: RabbitMQ: may be the app_id of an AMQP 0-9-1 sender: a Client then handles all of its messages one at a time, unless ConsumeOptions.Key is set",
 		}},
 		{"closed group", Artemis(), header + `00 53 73 c0 11 0c 40 40 40 40 40 40 40 40 40 40 40 70 ffffffff` + body, []string{
 			"group-sequence: ActiveMQ Artemis: -1 as JMSXGroupSeq: closes the group",

@@ -7,22 +7,17 @@ import (
 	"time"
 )
 
-// checkHold acts on whether the broker holds a message back (AMQ-8320), before the message's other faults are
-// checked. It returns an error if the broker would deliver the message early.
-func (k *connection) checkHold(h hold, s sending) error {
+// refuses reports whether the Client refuses a message because the broker would deliver it early (AMQ-8320).
+func (k *connection) refuses(h hold, forwarded bool) bool {
 	switch {
-	case h.timing != timingEarly:
-		return nil
-	case h.fault != nil && !k.isIdentified():
-		return nil // checkFaults warns
-	case h.fault == nil && s.forwarded:
-		return nil // a schedule stays on a message that Classic has delivered, and would stop a relay for good
-	case h.unlessPlugin && k.options.AssumeScheduler:
-		return nil
-	case k.detected.servesForm(k.peer.Delay):
-		return h.refusal(&k.detected, ": use Producer.DeliveryDelay")
+	case h.fault != nil:
+		return k.isIdentified() // otherwise checkFaults warns
+	case h.form != DelayUnset && h.timing == timingEarly:
+		return true
+	case forwarded: // a schedule stays on a message that Classic has delivered, and would stop a relay for good
+		return false
 	}
-	return h.refusal(&k.detected, "")
+	return h.timing == timingEarly || h.ignored != spelling{} && !k.options.AssumeScheduler
 }
 
 // checkDelay returns an error if an encoded message has a delay that needs a scheduler, and none runs.
@@ -35,7 +30,7 @@ func (k *connection) checkDelay(ctx context.Context, encoded []byte) error {
 }
 
 // repeatingSchedules are ActiveMQ Classic's own schedules, which say more than when to start.
-var repeatingSchedules = [...]schedule{
+var repeatingSchedules = [...]spelling{
 	{"AMQ_SCHEDULED_PERIOD", true}, {"AMQ_SCHEDULED_REPEAT", true}, {"AMQ_SCHEDULED_CRON", true},
 	{annotationPeriod, false}, {"x-opt-delivery-repeat", false}, {annotationCron, false},
 }
@@ -48,7 +43,7 @@ func (k *connection) mayFailAfterCommit(encoded []byte) bool {
 		return false
 	}
 	now := time.Now().UnixMilli()
-	return slices.ContainsFunc(repeatingSchedules[:], func(s schedule) bool { return m.waits(s, now) })
+	return slices.ContainsFunc(repeatingSchedules[:], func(s spelling) bool { return m.waits(s, now) })
 }
 
 // warnOfDelay logs a delay that the broker does not serve by default. The message is not refused, because the
@@ -61,7 +56,7 @@ func (k *connection) warnOfDelay(m *RawMessage, h hold, to Destination) {
 			k.log.Warn("amqpjms: the broker ignores this form of delay and delivers at once: leave ClientOptions.Peer unset, "+
 				"or set ClientOptions.AssumeScheduler if a plugin serves it", "address", k.address, "product", k.detected.Product, "form", h.form.String())
 		})
-	case k.detected.dropsDelayed(to) && (h.timing == timingHeld || m.waits(schedule{annotationNotBefore, false}, 0)): // even a past time
+	case k.detected.dropsDelayed(to) && (h.timing == timingHeld || m.waits(spelling{annotationNotBefore, false}, 0)): // even a past time
 		k.warnedOfTopic.Do(func() {
 			k.log.Warn("amqpjms: Broker-J discards delayed messages to a topic unless its context variable queue.holdOnPublishEnabled is true: "+
 				"set that, and then ClientOptions.AssumeScheduler", "address", k.address, "destination", quoteDestination(to))

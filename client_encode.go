@@ -101,14 +101,18 @@ func (k *connection) check(ctx context.Context, encoded []byte, s sending) error
 	broker := k.detected
 	broker.Delay = s.form
 	h := m.holdAt(&broker, s.now.UnixMilli())
-	if err := k.checkHold(h, s); err != nil {
-		return err
+	if k.refuses(h, s.forwarded) {
+		if k.detected.servesForm(k.peer.Delay) {
+			return h.refusal(&k.detected, ": use Producer.DeliveryDelay")
+		}
+		return h.refusal(&k.detected, "")
 	}
 	if err := k.checkFaults(&m, h, s); err != nil {
 		return err
 	}
 	k.warnOfDelay(&m, h, s.to)
-	if k.probes && h.timing != timingDue && (h.form != DelayUnset || !s.forwarded) { // Forward passes schedules on
+	needsScheduler := h.timing == timingIfScheduler || h.fault != nil
+	if k.probes && needsScheduler && (h.form != DelayUnset || !s.forwarded) { // Forward passes schedules on
 		return k.checkScheduler(ctx)
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
 // This file holds what Peer.Product decides when messages are sent and received. property_broker.go lists
@@ -150,14 +151,14 @@ func (p *Peer) servesForm(f DelayForm) bool {
 	return false
 }
 
-// A schedule is an annotation or property that asks for later delivery: a form of delay, or a broker's own spelling.
-type schedule struct {
+// A spelling is an annotation or property that asks for later delivery: a form of delay, or a broker's own schedule.
+type spelling struct {
 	name     string
 	property bool // an application property, not a message annotation
 }
 
 // section returns "property" or "annotation".
-func (s schedule) section() string {
+func (s spelling) section() string {
 	if s.property {
 		return "property"
 	}
@@ -165,9 +166,9 @@ func (s schedule) section() string {
 }
 
 // form returns the form of delay that is spelled like s, or DelayUnset.
-func (s schedule) form() DelayForm {
+func (s spelling) form() DelayForm {
 	for _, f := range delayOrder {
-		if s == (schedule{delayForms[f].name, delayForms[f].property}) {
+		if s == (spelling{delayForms[f].name, delayForms[f].property}) {
 			return f
 		}
 	}
@@ -179,29 +180,29 @@ const (
 	nameRabbitDelay     = "x-delay"                 // an annotation or property for a plugin of RabbitMQ
 )
 
-// mayRead reports whether a schedule is a request to this peer. The two names above are data for other products,
-// and the name of a delay's annotation is data as a property.
-func (p *Peer) mayRead(s schedule) bool {
+// mayRead reports whether an entry with a value of a type is a request to this peer. The two names above are data
+// for other products, and the name of a delay's annotation is data as a property.
+func (p *Peer) mayRead(s spelling, t wire.Type) bool {
 	switch s.name {
 	case nameRabbitDelay:
 		return p.isRabbitMQ()
 	case annotationNotBefore:
-		return p.Product == productBrokerJ && !s.property
+		return p.Product == productBrokerJ && !s.property && t.IsInteger()
 	case AnnotationDeliveryTime, AnnotationEnqueueTime, AnnotationDeliveryDelay:
 		return !s.property
 	}
 	return true
 }
 
-// servesSchedule is servesForm for a broker's own spelling. Artemis does not read its own from AMQP.
-func (p *Peer) servesSchedule(s schedule) bool {
+// servesSchedule is servesForm for a broker's own schedule. Artemis does not read its own from AMQP.
+func (p *Peer) servesSchedule(s spelling) bool {
 	switch {
 	case p.Product == productActiveMQ && s.property:
 		return strings.HasPrefix(s.name, "AMQ_SCHEDULED_")
 	case p.Product == productActiveMQ:
 		return strings.HasPrefix(s.name, "x-opt-")
 	}
-	return p.Product == productBrokerJ && s == schedule{annotationNotBefore, false}
+	return p.Product == productBrokerJ && s == spelling{annotationNotBefore, false}
 }
 
 // lacksTransactions reports whether the peer is known to have no coordinator, so that none is asked for.

@@ -219,7 +219,21 @@ func TestClientWarnsOfForwardedDelayThatNeedsAPlugin(t *testing.T) {
 		g.options.Peer.Delay = amqpjms.DelayAbsolute
 		g.dial()
 		delayed := &amqp.Message{Value: "1", Annotations: amqp.Annotations{amqpjms.AnnotationDeliveryTime: time.Now().Add(time.Hour).UnixMilli()}}
+		delayed.ApplicationProperties = map[string]any{"AMQ_SCHEDULED_CRON": "0 3 * * *"} // which Forward passes on
 		require.NoError(t, g.Forward(t.Context(), amqpjms.Queue.Named("q"), viewAsReceived(delayed)))
 		require.Contains(t, g.logs.String(), "ignores this form of delay")
+	})
+}
+
+func TestClientRefusesForwardedDelayThatAJobIDCancels(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Product, g.options.AssumeScheduler = classicProduct, true
+		g.options.Peer.Delay = amqpjms.DelayAbsolute // without a Product, so the property stays
+		g.dial()
+		delayed := &amqp.Message{Value: "1", Annotations: amqp.Annotations{amqpjms.AnnotationDeliveryTime: time.Now().Add(time.Hour).UnixMilli()},
+			ApplicationProperties: map[string]any{"scheduledJobId": "7"}}
+		err := g.Forward(t.Context(), amqpjms.Queue.Named("q"), viewAsReceived(delayed))
+		require.ErrorIs(t, err, amqpjms.ErrUnsupported)
+		require.ErrorContains(t, err, "scheduledJobId")
 	})
 }
