@@ -83,8 +83,9 @@ func (h Header) forwarded(nodeDefault DeliveryMode) Header {
 // ([Header.Explicit]), removes first-acquirer, delivery-count and delivery annotations, and
 // replaces the delay by its end ([Forwarder.To]). Like [Stamp.Apply], it removes stale properties of
 // brokers, and nulls that end the next peer's receivers: annotations for RabbitMQ, and the body with
-// Peer.NoNullBody. It leaves out a ttl of 0, which JMS reads as none, if the next peer would expire the
-// message. Any other ttl stays; see [Header.LowerTTL]. The rest keeps its encoding, also addresses.
+// Peer.NoNullBody. For RabbitMQ, a message without a body gets an empty one. A ttl of 0, which JMS reads
+// as none, is left out if the next peer would expire the message. Any other ttl stays; see
+// [Header.LowerTTL]. The rest keeps its encoding, also addresses.
 //
 // On error, a *[WireError] or *[ValueError], it returns dst unchanged: for a malformed message or
 // delay, a relative delay without a creation-time, and a delay that is not over if the next peer
@@ -126,6 +127,8 @@ func (f *Forwarder) appendFor(broker *Peer, dst, msg []byte, now time.Time) ([]b
 	}
 	if f.To.NoNullBody {
 		c.Annotations = f.removeNullBody(&m, c.Annotations)
+	} else if broker.needsBody() {
+		c.Annotations = f.addBody(&m, c.Annotations)
 	}
 	return c.appendTo(dst, &m)
 }
@@ -137,9 +140,27 @@ func (f *Forwarder) removeNullBody(m *RawMessage, annotations []Entry) []Entry {
 		return annotations
 	}
 	kind, _ := m.kindAnnotation() // the Change reports malformed annotations
-	b := Body{Annotation: kind, Value: amqp.Null{}}.Outgoing(f.To)
-	sections, _ := b.appendSections(nil, 0) // none, or empty data
-	m.Body = append(sections, r.Remaining()...)
+	return f.setEmptyBody(m, Body{Annotation: kind, Value: amqp.Null{}}, r.Remaining(), annotations)
+}
+
+// addBody is adaptEmptyBody for an encoded message without a body section, such as Qpid JMS's plain Message.
+func (f *Forwarder) addBody(m *RawMessage, annotations []Entry) []Entry {
+	r := wire.NewReader(m.Body)
+	if r.Len() > 0 && readSection(&r) != SectionFooter {
+		return annotations
+	}
+	kind, err := m.kind()
+	if err != nil {
+		return annotations
+	}
+	return f.setEmptyBody(m, Body{Annotation: int8(kind)}, m.Body, annotations)
+}
+
+// setEmptyBody gives m an empty body as it is sent to the next peer, and a footer. It appends the annotation of the kind.
+func (f *Forwarder) setEmptyBody(m *RawMessage, b Body, footer []byte, annotations []Entry) []Entry {
+	b = b.Outgoing(f.To)
+	sections, _ := b.appendSections(nil, 0) // none, a null or empty data
+	m.Body = append(sections, footer...)
 	return append(annotations, Entry{AnnotationMessageKind, b.Annotation})
 }
 

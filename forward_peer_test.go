@@ -71,3 +71,24 @@ func TestTTLOfZeroIsLeftOutForBrokersThatExpireIt(t *testing.T) {
 		}
 	}
 }
+
+// Qpid JMS sends a plain Message without a body section, for which RabbitMQ ends the link.
+func TestForwarderGivesRabbitMQABodyOfTheSameKind(t *testing.T) {
+	const header, footer = `00 53 70 c0 02 01 41`, `00 53 78 c1 08 02 a3 02 "ff" a1 01 "v"`
+	const null, empty = `00 53 77 40`, `00 53 75 a0 00`
+	for _, c := range []struct {
+		kind           MessageKind
+		sections, want string
+	}{
+		{PlainMessage, `00 53 72 c1 17 02 a3 12 "x-opt-jms-msg-type" 51 00`, null},
+		{PlainMessage, `00 53 72 c1 17 02 a3 12 "x-opt-jms-msg-type" 51 00` + footer, null + footer},
+		{BytesMessage, ``, empty},
+		{TextMessage, `00 53 73 c0 13 07 40 40 40 40 40 40 a3 0a "text/plain"`, null},
+	} {
+		msg := encoded(t, header+c.sections)
+		got := parseRaw(t, must(Forwarder{To: RabbitMQ()}.Append(nil, msg, sentAt())))
+		assert.Equal(t, encoded(t, c.want), got.Body, c.sections)
+		assert.Equal(t, c.kind, must(Consumer{}.ViewRaw(got, sentAt()).Kind()), c.sections)
+		assert.Equal(t, msg, must(Forwarder{To: Artemis()}.Append(nil, msg, sentAt())), c.sections)
+	}
+}

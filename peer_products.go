@@ -37,6 +37,9 @@ func announcesRabbitMQ(properties map[string]any) bool {
 // ends the connection of every consumer.
 func (p *Peer) failsOnNullAnnotation() bool { return p.Product == productRabbitMQ }
 
+// needsBody reports whether the peer ends the link or session of a message without a body section.
+func (p *Peer) needsBody() bool { return p.Product == productRabbitMQ }
+
 // ignoresCC reports whether a detected RabbitMQ does not route by the annotation x-cc.
 func (p *Peer) ignoresCC() bool { return !p.TemporaryQueues } // both came with 4.1
 
