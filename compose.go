@@ -406,7 +406,7 @@ func (e *Editor) appendProperties(b []byte, s *Stamp, properties []Entry, hasFie
 		if b, err = appendAny(wire.AppendString(b, key), "", p.Value, 0); err != nil {
 			return b, p.valueError("property")
 		}
-		if producers || past.outdatesName(brokerProperties[:], key) {
+		if producers || past != 0 && (past.outdatesName(brokerProperties[:], key) || past.outdatesConverted(key)) {
 			b = b[:entry] // only check it: the producer overrides or removes it
 		} else {
 			n += 2

@@ -95,7 +95,7 @@ func (e *Editor) setBody(m *amqp.Message, b Body, err error) error {
 // SetBody sets the body of m to the result of [Body.Outgoing], with b's content-type and
 // content-encoding. If b has neither, the content-type of m stays if it fits: UTF-8 text for a
 // text, a Java object for an object, any other for bytes. Artemis's marks of compression go with
-// the body that is replaced.
+// the body that is replaced, and so does a content-length from STOMP that no longer fits.
 func (e Editor) SetBody(m *amqp.Message, b Body) {
 	had := bodyOf(m)
 	if b.ContentType == "" && b.ContentEncoding == "" && had.ContentType != "" {
@@ -113,6 +113,9 @@ func (e Editor) SetBody(m *amqp.Message, b Body) {
 	}
 	setAnnotation(m, b.Annotation, AnnotationMessageKind)
 	m.Data, m.Sequence, m.Value = b.Data, b.Sequences, b.Value
+	if _, ok := m.ApplicationProperties[propertyContentLength]; ok && tracesOf(m).hasWrongLength() {
+		removeApplicationProperty(m, propertyContentLength)
+	}
 }
 
 // nonEmpty returns a field for go-amqp, nil for "".
@@ -509,6 +512,7 @@ func (s *Stamp) apply(m *amqp.Message, w goamqp.Writer) error {
 	m.DeliveryTag, m.Data, m.Value = nil, body.Data, body.Value
 	s.setFields(m, &body)
 	removeStale(m, &s.Peer, s.DeliveryDelay > 0)
+	removeMisfits(m, s.MessageID)
 	for name, value := range s.ApplicationProperties() {
 		if value == nil {
 			removeApplicationProperty(m, name)

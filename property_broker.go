@@ -2,6 +2,7 @@ package amqpjms
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"slices"
 	"strconv"
@@ -31,6 +32,8 @@ const (
 	wasUnpacked           // the body is not in the form that Artemis's core client gave it
 	wasRedirected         // a Client sends it on to a destination
 	wasGivenUp            // it is a dead letter
+	wasRenamed            // it has another id than the OpenWire message that it was converted from
+	wasRefilled           // it has another body than the STOMP message that it was converted from
 )
 
 // A brokerProperty is a name by which a broker skips, drops, delays, routes or decodes a message.
@@ -217,9 +220,12 @@ func (m *RawMessage) mentions(name string) bool {
 	return at >= 0 && bytes.Contains(m.ApplicationProperties[at:], []byte(name))
 }
 
-// mayBeStale reports whether the message has a property of staleInAnySend.
+// mayBeStale reports whether the message has a property of staleInAnySend, or of a conversion.
 func (m *Message) mayBeStale() bool {
 	for i := range m.Properties {
+		if isConversionMark(m.Properties[i].Name) {
+			return true
+		}
 		for j := range staleInAnySend() {
 			if m.Properties[i].Name == brokerProperties[j].name {
 				return true
@@ -234,7 +240,7 @@ func (m *Message) history(s *Stamp) history {
 	if !m.mayBeStale() {
 		return 0
 	}
-	return traces{
+	t := traces{
 		property: func(name string) Value {
 			if i := slices.IndexFunc(m.Properties, func(p Entry) bool { return p.Name == name && !p.absent() }); i >= 0 {
 				return ValueOf(name, m.Properties[i].Value)
@@ -242,7 +248,8 @@ func (m *Message) history(s *Stamp) history {
 			return Value{}
 		},
 		size: func() Opt[int] { return m.Body.bytesLen(m.More) },
-	}.history(&s.Peer, s.DeliveryDelay > 0)
+	}
+	return t.history(&s.Peer, s.DeliveryDelay > 0) | t.misfits(cmp.Or(m.MessageID, s.MessageID))
 }
 
 // removeStale removes the stale properties of a message that goes to a peer.

@@ -571,6 +571,9 @@ type Answer struct {
 // Peer would not accept it. A missing or malformed reply-to, and a malformed id or
 // reply-to-group-id, are errors, of type *[ValueError] or *[WireError]. A missing reply-to matches
 // [ErrNoReplyTo].
+//
+// Artemis replaces the message id of an OpenWire request. If the reply goes to an OpenWire client's
+// temporary destination, Answer uses the requester's own id. For other destinations see docs/java-clients.md.
 func (v View) Answer(c Correlation) (a Answer, err error) {
 	replyTo, err := v.text(FieldReplyTo)
 	if err != nil {
@@ -597,6 +600,7 @@ func (v View) Answer(c Correlation) (a Answer, err error) {
 		if messageID, err = v.MessageID(); err != nil {
 			return Answer{}, err
 		}
+		messageID = v.requestersID(messageID, a.Destination)
 	}
 	a.CorrelationID = c.ID(correlationID, messageID)
 	return a, nil
