@@ -1,12 +1,18 @@
 #!/bin/sh
 # Runs the rabbitmq-server of PATH on 127.0.0.1, with default settings and all its files in DIR.
 # With NODE it is a node of that name for a cluster, and uses an epmd that already runs.
+# If STOMP_PORT and MQTT_PORT are set, it also runs the plugins for those protocols.
 set -eu
 [ $# = 4 ] || [ $# = 5 ] || { echo "usage: $0 DIR AMQP-PORT DISTRIBUTION-PORT EPMD-PORT [NODE]" >&2; exit 2; }
 command -v rabbitmq-server >/dev/null || { echo "rabbitmq-server is not in PATH: run .ci/install" >&2; exit 1; }
 mkdir -p "$1"
 dir=$(cd "$1" && pwd)
 export LANG=C.UTF-8 ERL_EPMD_ADDRESS=127.0.0.1 ERL_EPMD_PORT="$4"
+
+if [ -n "${STOMP_PORT:-}${MQTT_PORT:-}" ]; then
+	echo '[rabbitmq_stomp,rabbitmq_mqtt].' >"$dir/enabled_plugins"
+	printf '%s.listeners.tcp.1 = 127.0.0.1:%s\n' stomp "$STOMP_PORT" mqtt "$MQTT_PORT" >"$dir/rabbitmq.conf"
+fi
 
 # Erlang would start epmd as a daemon, which outlives the broker.
 if [ $# = 4 ]; then

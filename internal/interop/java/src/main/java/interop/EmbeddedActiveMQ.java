@@ -8,13 +8,17 @@ import org.apache.activemq.broker.region.policy.VMPendingQueueMessageStoragePoli
 import org.apache.activemq.broker.scheduler.memory.InMemoryJobSchedulerStore;
 import org.apache.activemq.command.ActiveMQQueue;
 
-/** ActiveMQ Classic on 127.0.0.1: {@code EmbeddedActiveMQ PORT [defaults] [scheduler] [data=DIR] [openwire=PORT] [network=PORT]}. */
+/**
+ * ActiveMQ Classic on 127.0.0.1:
+ * {@code EmbeddedActiveMQ PORT [defaults] [scheduler] [data=DIR] [openwire=PORT] [stomp=PORT] [mqtt=PORT] [jms=PORT] [network=PORT]}.
+ * The option {@code jms} adds a second AMQP port, which has the jms transformer.
+ */
 public final class EmbeddedActiveMQ {
     private EmbeddedActiveMQ() {}
 
     public static void main(String[] args) throws Exception {
         int port = UntilClosed.port(args);
-        Map<String, String> options = Options.of(args, "defaults", "scheduler", "data", "openwire", "network");
+        Map<String, String> options = Options.of(args, "defaults", "scheduler", "data", "openwire", "stomp", "mqtt", "jms", "network");
         BrokerService broker = new BrokerService();
         if (options.containsKey("network")) {
             broker.setBrokerName("second"); // the brokers of a network need different names
@@ -50,6 +54,15 @@ public final class EmbeddedActiveMQ {
         broker.addConnector(connector);
         if (options.containsKey("openwire")) {
             broker.addConnector("tcp://127.0.0.1:" + options.get("openwire"));
+        }
+        if (options.containsKey("stomp")) {
+            broker.addConnector("stomp://127.0.0.1:" + options.get("stomp"));
+        }
+        if (options.containsKey("mqtt")) {
+            broker.addConnector("mqtt://127.0.0.1:" + options.get("mqtt"));
+        }
+        if (options.containsKey("jms")) {
+            broker.addConnector("amqp://127.0.0.1:" + options.get("jms") + "?transport.transformer=jms");
         }
         broker.start();
         broker.waitUntilStarted();
