@@ -477,6 +477,9 @@ func (p *Producer) newID() ID {
 // schedule: delete that property first to keep a new schedule. For RabbitMQ it removes message
 // annotations that are null. Delivery annotations stay: remove them before resending a received message.
 //
+// Of a converted message, Apply removes OpenWire's __HDR_ properties if the id changes, and STOMP's
+// content-length if it does not fit the body.
+//
 // The error, a *[ValueError], is for a delay that the peer does not support, a body of mixed
 // sections, and values that go-amqp cannot write or would change: invalid text, more than 100 nested
 // levels, Go types without an AMQP equivalent, some keys of annotations, and some arrays of int, long
