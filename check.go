@@ -518,7 +518,7 @@ func (c *checker) field(field PropertiesField, v RawValue, t wire.Type) {
 			// live: groups: one consumer each, in order
 			c.defect(in, product, "ignored: no message groups")
 		}
-		// live: TestConverted
+		// live: TestConvertedAppID
 		c.defect(in, productRabbitMQ, "may be the app_id of an AMQP 0-9-1 sender: a Client then handles all of its messages one at a time, unless ConsumeOptions.Key is set")
 		if text, _ := v.Text(); text == "" {
 			// service-bus: go-session-empty
