@@ -4,12 +4,15 @@ package interop
 
 import (
 	"encoding/hex"
+	"fmt"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
@@ -72,6 +75,9 @@ type specimen struct {
 	ownTime   bool   // it has a delivery time, so it is not tried with another
 	routes    bool   // it is sent on a new link, as Artemis looks only at the first message for where it goes
 	scheduled bool   // Classic's scheduler may pass it on, a moment after later messages
+	waits     bool   // it has a schedule that could come due during the census, so it is tried only with a delay
+	handBuilt bool   // no ordinary client writes it, although Check finds no violation of AMQP
+	stream    bool   // it goes to a stream of RabbitMQ
 }
 
 // A sample is an encoded value with a name.
@@ -147,8 +153,9 @@ func plainValues() []sample {
 
 // specimens returns the cases of the census.
 func specimens() (all []specimen) {
+	handBuilt := regexp.MustCompile(`: (high char|symbol that is not ASCII|string that is not UTF-8)$`)
 	add := func(name string, change func(*draft)) *specimen {
-		all = append(all, specimen{name: name, change: change})
+		all = append(all, specimen{name: name, change: change, handBuilt: handBuilt.MatchString(name)})
 		return &all[len(all)-1]
 	}
 	places := []struct {
@@ -189,13 +196,53 @@ func specimens() (all []specimen) {
 	}
 	data, sequence := encDescribed(uint64(amqpjms.SectionData), encBinary("d")), encDescribed(uint64(amqpjms.SectionAMQPSequence), encList(encLong(1)))
 	for _, s := range []sample{
-		{"none", nil}, {"data", data}, {"two data", slices.Concat(data, data)}, {"sequence", sequence}, {"two sequences", slices.Concat(sequence, sequence)},
+		{"none", nil}, {"data", data}, {"sequence", sequence},
 		{"large data", encDescribed(uint64(amqpjms.SectionData), encBinary(strings.Repeat("d", 200_000)))},
 		{"two values", slices.Concat(valueSection(encLong(1)), valueSection(encLong(2)))}, {"data and value", slices.Concat(data, valueSection(encLong(1)))},
 	} {
 		add("body sections: "+s.name, func(d *draft) { d.body = s.value })
 	}
-	return slices.Concat(all, fieldSpecimens(), nameSpecimens())
+	for _, s := range arraySamples() {
+		add("body: "+s.name, func(d *draft) { d.body = valueSection(s.value) })
+		add("body: map of "+s.name, func(d *draft) { d.body = valueSection(encMap(encString("k"), s.value)) })
+		add("body: sequence of "+s.name, func(d *draft) { d.body = encDescribed(uint64(amqpjms.SectionAMQPSequence), encList(s.value)) })
+	}
+	return slices.Concat(all, sectionSpecimens(), fieldSpecimens(), nameSpecimens())
+}
+
+// arraySamples are the arrays that go-amqp writes for slices.
+func arraySamples() (all []sample) {
+	for _, slice := range []any{
+		[]bool{true, false}, []int8{1}, []int16{1}, []int32{1}, []int32{1 << 20}, []int64{1}, []int64{1 << 40}, []float32{1.5}, []float64{1.5}, []float64{},
+		[]uint16{1}, []uint32{1}, []uint64{1}, []string{"s"}, []string{}, []amqp.Symbol{"s"}, [][]byte{{1}}, []time.Time{time.UnixMilli(1).UTC()}, []amqp.UUID{{1}},
+	} {
+		message, err := (&amqp.Message{Value: slice}).MarshalBinary()
+		if err != nil {
+			panic(err)
+		}
+		all = append(all, sample{fmt.Sprintf("%T%v", slice, slice), message[len(valueSection(nil)):]})
+	}
+	return all
+}
+
+// sectionSpecimens have a body of several sections, which all differ.
+func sectionSpecimens() (all []specimen) {
+	for _, kind := range []amqpjms.SectionKind{amqpjms.SectionData, amqpjms.SectionAMQPSequence} {
+		var body []byte
+		for n := 1; n <= 5; n++ {
+			value := encBinary(fmt.Sprint("section ", n))
+			if kind == amqpjms.SectionAMQPSequence {
+				value = encList(value)
+			}
+			body = slices.Concat(body, encDescribed(uint64(kind), value))
+			name, body := fmt.Sprintf("body sections: %d of %v", n, kind), body
+			all = append(all, specimen{name: name, change: func(d *draft) { d.body = body }},
+				specimen{name: name + " and a footer", change: func(d *draft) {
+					d.body, d.footer = body, [][]byte{encSymbol("x-opt-a"), encString("v")}
+				}})
+		}
+	}
+	return all
 }
 
 // fieldSpecimens have a field that is empty, long, extreme or of another type.
@@ -290,8 +337,18 @@ func nameSpecimens() (all []specimen) {
 			d.annotate("x-basic-expiration", encString(text))
 		}})
 	}
-	for _, entry := range []string{"* * * *", "0 0 0 * *", "0 0 * * MON", "*/0 * * * *"} {
+	for _, entry := range []string{"* * * *", "0 0 0 * *", "0 0 * * MON", "*/0 * * * *",
+		"0 22-2 * * *", "5/15 * * * *", "0 0 * */13 *", "0 0 0-10/5 * *", "0 1-2-3 * * *", "0 *-5 * * *", ", * * * *"} {
 		add(classic, "AMQ_SCHEDULED_CRON", sample{entry, encString(entry)})
+		add(classic, "x-opt-delivery-cron", sample{entry, encString(entry)})
+	}
+	for _, entry := range []string{"0 22-23,0-2 * * *", "0 22-2,5 * * *", "0/15 * * * *", "0 0 1-33/2 * *", "0 99-98,1 * * *", "60 24 32 12 6"} {
+		add(classic, "AMQ_SCHEDULED_CRON", sample{entry, encString(entry)})
+		all[len(all)-1].waits = true
+	}
+	for _, s := range plainValues() {
+		add(rabbit, "x-stream-filter-value", sample{s.name + ", to a stream", s.value})
+		all[len(all)-1].stream = true
 	}
 	all = append(all, specimen{name: "two parts: a timestamp, and a list of symbol", change: func(d *draft) {
 		d.annotate("x-opt-list", encList(encSymbol("s")))

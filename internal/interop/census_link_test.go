@@ -37,6 +37,7 @@ const (
 	describedEnd         = 0x17
 	describedClose       = 0x18
 	describedAccepted    = 0x24
+	describedModified    = 0x27
 	describedSource      = 0x28
 	describedTarget      = 0x29
 	describedSASLInit    = 0x41
@@ -216,20 +217,41 @@ func (l *bareLink) send(message []byte) (accepted bool, err error) {
 }
 
 // receive returns the next message, which it accepts.
-func (l *bareLink) receive(limit time.Duration) (message []byte, err error) {
-	var id []byte
+func (l *bareLink) receive(limit time.Duration) ([]byte, error) {
+	message, id, err := l.take(limit)
+	if err != nil {
+		return nil, err
+	}
+	return message, l.accept(id)
+}
+
+// take returns the next message and its encoded delivery-id, and leaves the message unsettled.
+func (l *bareLink) take(limit time.Duration) (message, id []byte, _ error) {
 	for {
 		fields, payload, err := l.await(describedTransfer, limit)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if message = append(message, payload...); id == nil {
 			id = fields[1]
 		}
 		if more := wire.NewReader(fields[5]); !more.Boolean() {
-			return message, l.write(describedDisposition, nil, encBool(true), id, id, encBool(true), encDescribed(describedAccepted, encList()))
+			return message, id, nil
 		}
 	}
+}
+
+func (l *bareLink) accept(id []byte) error {
+	return l.settle(id, encDescribed(describedAccepted, encList()))
+}
+
+// handBack settles a delivery as failed, as the Client does for ErrRedeliver.
+func (l *bareLink) handBack(id []byte) error {
+	return l.settle(id, encDescribed(describedModified, encList(encBool(true))))
+}
+
+func (l *bareLink) settle(id, outcome []byte) error {
+	return l.write(describedDisposition, nil, encBool(true), id, id, encBool(true), outcome)
 }
 
 // close ends the connection, and waits until the broker has seen all that was sent on it.

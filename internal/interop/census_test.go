@@ -22,11 +22,12 @@ import (
 
 // TestCensus sends every AMQP type in every place of a message, and odd names and fields, to each broker: as bare
 // frames, by Send and by Forward, with and without a delay. Check must say what the broker does with the frames, no
-// more and no less, and the Client must refuse exactly what would do harm. CENSUS selects cases by a regular expression.
+// more and no less, and the Client must refuse exactly what would do harm. Frames that arrive are also handed back, and
+// left in a queue while the broker is killed. CENSUS selects cases by a regular expression.
 func TestCensus(t *testing.T) {
 	t.Parallel()
 	for _, b := range []broker{installedArtemis(), schedulingActiveMQ(), installedBrokerJ(), installedRabbitMQ()} {
-		t.Run(b.name, func(t *testing.T) { takeCensus(t, b) })
+		t.Run(b.name, func(t *testing.T) { takeCensus(t, b).kill(t) })
 	}
 }
 
@@ -41,19 +42,30 @@ const (
 	endsSender  treatment = "ends the sender"    // its link, session or connection
 	vanishes    treatment = "accepted, but lost" // or it ends the consumer that it is due to
 	altered     treatment = "changed"
+	withheld    treatment = "not delivered again" // to the consumer that has handed it back
 )
 
+// A census is a broker whose stations have tried their cases.
+type census struct {
+	broker  broker
+	server  *server
+	arrived [][]stored          // at each station
+	store   amqpjms.Destination // the queue for the kill
+}
+
 // takeCensus has a server of its own, as it leaves thousands of delayed messages behind.
-func takeCensus(t *testing.T, b broker) {
-	hostPort := b.own(t).hostPort
+func takeCensus(t *testing.T, b broker) census {
+	const stations = 6
+	taken := census{broker: b, server: b.own(t), arrived: make([][]stored, stations)}
+	hostPort := taken.server.hostPort
 	first, _ := b.bareSender(hostPort, "DLQ") // waits longer than dial for a broker that is still loading its code
 	first.close()
 	c := b.dial(t, hostPort)
+	taken.store = c.queue(t, "holding.store").destination // as Broker-J otherwise refuses a delivery time
 	selected := regexp.MustCompile(os.Getenv("CENSUS"))
 	cases := slices.DeleteFunc(specimens(), func(s specimen) bool {
 		return s.only != "" && s.only != b.product || !selected.MatchString(s.name)
 	})
-	const stations = 6
 	var running sync.WaitGroup
 	var declaring sync.Mutex
 	for i := range stations {
@@ -63,16 +75,18 @@ func takeCensus(t *testing.T, b broker) {
 				defer s.leave()
 				for _, delayed := range []bool{false, true} { // in this order, as each needs another receiver
 					for j := i; j < len(cases); j += stations {
-						if !delayed || b.peer.Delay != amqpjms.DelayNone && !cases[j].ownTime {
+						if !delayed && !cases[j].waits || delayed && b.peer.Delay != amqpjms.DelayNone && !cases[j].ownTime {
 							s.examine(&cases[j], delayed)
 						}
 					}
 				}
+				taken.arrived[i] = s.arrived
 			})
 		})
 	}
 	running.Wait()
 	t.Logf("%d cases", len(cases))
+	return taken
 }
 
 // A station tries one message at a time on a queue of its own. An ordinary message follows each, so that
@@ -84,10 +98,12 @@ type station struct {
 	service   service
 
 	to               amqpjms.Destination
+	stream           bool // to is a stream of RabbitMQ
 	sender, receiver *bareLink
 	selector         string                  // of the receiver
 	marks            map[string]string       // the trials of messages that have not arrived
 	undelayed        map[*specimen]treatment // as frames
+	arrived          []stored
 }
 
 // examine tries a case in all three ways.
@@ -107,13 +123,18 @@ func (s *station) examine(c *specimen, delayed bool) {
 		return tr, message
 	}
 
+	if c.stream != s.stream {
+		s.leave()
+		s.stream = c.stream
+	}
 	if c.routes && s.broker.product == artemis().product {
 		s.sender.close()
 		s.sender = nil
 	}
 	tr, message := compose("frames")
 	want := s.predict(message, delayed)
-	tr.late = c.scheduled && (delayed && want.treatment == tooEarly || !delayed && want.treatment == treatedWell)
+	tr.late = want.treatment == tooEarly || c.scheduled && !delayed && want.treatment == treatedWell
+	tr.unselected = want.treatment == misread
 	got, detail := s.try(tr, s.sendBare(message))
 	if got != want.treatment {
 		s.t.Errorf("%s: %s, but Check says %s %s", tr.name, got, want.treatment, detail)
@@ -121,11 +142,18 @@ func (s *station) examine(c *specimen, delayed bool) {
 	if !delayed {
 		s.undelayed[c] = got
 	}
-	harmful := func(t treatment) bool { return t != treatedWell && t != misread && t != altered }
+	harmful := func(t treatment) bool { return t != "" && t != treatedWell && t != misread && t != altered }
+	var later []string // what Check says of a redelivery and a restart
+	if !delayed && !c.stream && (got == treatedWell || got == misread) {
+		again, message := compose("frames")
+		again.late = tr.late
+		later = s.examineLater(c, again, message)
+	}
 
 	for _, way := range []string{"Send", "Forward"} {
 		tr, message := compose(way)
 		tr.keeps, tr.late = c.keeps, c.scheduled && !delayed && got == treatedWell
+		tr.unselected = got == misread
 		var err error
 		through, detail := s.try(tr, func() (treatment, string) {
 			switch err = s.sendByClient(way, message, delayed); {
@@ -136,6 +164,9 @@ func (s *station) examine(c *specimen, delayed bool) {
 			}
 			return treatedWell, ""
 		})
+		if way == "Forward" && !harmful(through) && len(later) > 0 && !slices.ContainsFunc(later, s.service.log.contains) {
+			s.t.Errorf("%s: sent without the warning %q", tr.name, later)
+		}
 		switch byTable := strings.Contains(detail, "at "+s.broker.product+", "); {
 		case through == treatedWell:
 		case through == turnedDown && byTable:
@@ -162,7 +193,7 @@ func (s *station) examine(c *specimen, delayed bool) {
 type prediction struct {
 	treatment
 	effect    string // in Check's words
-	sometimes bool   // another version or setting serves the message
+	sometimes bool   // another version, setting or kind of queue supports the message
 }
 
 func (s *station) predict(message []byte, delayed bool) prediction {
@@ -173,14 +204,14 @@ func (s *station) predict(message []byte, delayed bool) prediction {
 	}{
 		{"ends the sender's|ends the session|refused unless", endsSender, endsSender},
 		{"is rejected", turnedDown, turnedDown},
-		{"stored unread", misread, tooEarly},
+		{"stored unread|stored without its header", misread, tooEarly},
 		{"delay is ignored", treatedWell, tooEarly},
 		{"never delivered|closes the connection of every consumer", vanishes, treatedWell},
 		{"as the body of another", altered, treatedWell},
 		{"stored as non-persistent|selectors find no", misread, treatedWell},
 	} {
 		for _, p := range problems {
-			if p.Who != s.broker.product {
+			if p.Who != s.broker.product || strings.Contains(p.What, atStream) && !s.stream {
 				continue
 			}
 			version := versionLimit.FindStringSubmatch(p.What)
@@ -188,7 +219,8 @@ func (s *station) predict(message []byte, delayed bool) prediction {
 				func(words string) bool { return strings.Contains(p.What, words) }) {
 				continue
 			}
-			found := prediction{rank.now, p.What, version != nil && version[1] != "from" || strings.Contains(p.What, "by default") || strings.Contains(p.What, "unless")}
+			found := prediction{rank.now, p.What, version != nil && version[1] != "from" || strings.Contains(p.What, "by default") || strings.Contains(p.What, "unless") ||
+				strings.Contains(p.What, atStream)}
 			if delayed {
 				found.treatment = rank.waited
 			}
@@ -199,6 +231,9 @@ func (s *station) predict(message []byte, delayed bool) prediction {
 	}
 	return prediction{treatment: treatedWell}
 }
+
+// atStream marks a problem that only a stream has.
+const atStream = "(at a stream)"
 
 var versionLimit = regexp.MustCompile(`\((from|before|in) (4\.\d)\)`)
 
@@ -258,6 +293,7 @@ type trial struct {
 	name, mark string
 	delayed    bool
 	late       bool   // it is expected, but may come after later messages
+	unselected bool   // like late, but only without the selector: at Classic, a persistent message can overtake one that is not
 	keeps      []byte // a part that must arrive unchanged
 }
 
@@ -279,7 +315,7 @@ func (s *station) try(tr trial, send func() (treatment, string)) (_ treatment, d
 	require.NoError(s.t, s.follow(), tr.name)
 	message, err := s.collect(tr)
 	if message == nil && err == nil && selector != "" {
-		treated, tr.late = misread, false
+		treated, tr.late = misread, tr.unselected
 		s.attach("")
 		require.NoError(s.t, s.follow(), tr.name)
 		message, err = s.collect(tr)
@@ -328,11 +364,13 @@ func (s *station) fullSelector() string {
 const censusFollower = "the message that follows"
 
 // follow sends an ordinary message that cannot overtake.
-func (s *station) follow() error {
+func (s *station) follow() error { return s.sender.follow() }
+
+func (l *bareLink) follow() error {
 	d := newDraft(censusFollower)
 	d.header[1], d.fields[amqpjms.FieldMessageID] = wire.AppendUbyte(nil, 0), nil
 	message, _ := d.encode()
-	accepted, err := s.sender.send(message)
+	accepted, err := l.send(message)
 	if err == nil && !accepted {
 		return fmt.Errorf("%w: an ordinary message is not accepted", errBareEnded)
 	}
@@ -365,9 +403,7 @@ func (s *station) collect(tr trial) (found []byte, _ error) {
 // attach makes the queue and the links that the station lacks.
 func (s *station) attach(selector string) {
 	if s.to.IsZero() {
-		s.declaring.Lock()
-		defer s.declaring.Unlock()
-		s.to = s.queue(s.t, "holding."+rand.Text()).destination // which can delay at Broker-J
+		s.to = s.declare()
 	}
 	address := s.broker.address(s.t, s.to)
 	var err error
@@ -381,6 +417,18 @@ func (s *station) attach(selector string) {
 		s.receiver, err = s.broker.bareReceiver(s.hostPort, address, selector)
 		require.NoError(s.t, err)
 	}
+}
+
+// declare returns a new queue or stream.
+func (s *station) declare() amqpjms.Destination {
+	s.declaring.Lock()
+	defer s.declaring.Unlock()
+	name := "holding." + rand.Text() // which can delay at Broker-J
+	if !s.stream {
+		return s.queue(s.t, name).destination
+	}
+	require.NoError(s.t, s.management.declareQueue(limitedTo(s.t, 6*patience), name, "stream"))
+	return amqpjms.Queue.Named(name)
 }
 
 // leave gives up the queue.
