@@ -722,10 +722,6 @@ func (c *checker) body() {
 			// qpid-jms-receive: body-data-two-sections, body-stream-two-sequences
 			c.add(in, whoJMS, "several sections: only the last is read")
 		}
-		if sections > 1 && form == formData {
-			// live: several data sections: Go to Go
-			c.defect(in, productActiveMQ, "several sections: only the first is kept")
-		}
 	}
 	if _, text := b.Value.(string); form == formSequence || form == formValue && (!text || len(c.peers) == 1) { // other SDKs read text
 		// service-bus: receive-jms-header-defaults-message-producer, receive-lib-map, receive-lib-stream

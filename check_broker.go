@@ -33,6 +33,7 @@ type fault struct {
 	harm           harm
 	effect, remedy string
 	spares         func(*Peer) bool // reports a detected version that is known to serve it; may be nil
+	evenUnread     bool             // it also shows in a message that the broker has not read
 }
 
 // places is a set of the places in a message that hold a value.
@@ -44,8 +45,9 @@ const (
 	inAnnotation
 	inDeliveryAnnotation
 	inFooter
-	inBody // the value of a section
-	inKeys // marks the whole map of a section, instead of an entry
+	inBody     // the value of a section
+	inKeys     // marks the whole map of a section, instead of an entry
+	inSections // a body of several sections, as a whole
 )
 
 // A typeSet is a set of AMQP's types.
@@ -68,6 +70,9 @@ type part struct {
 
 	key, value RawValue
 	name       []byte // the key, if it is a string or symbol
+
+	sections  int  // of the body, if it is inSections
+	hasFooter bool // likewise
 
 	header  Header
 	message []byte
@@ -105,8 +110,9 @@ func (m *RawMessage) findings(peer *Peer, now int64) (found []finding) {
 			}
 		}
 	}
-	if slices.ContainsFunc(found, func(f finding) bool { return f.harm == harmUnread }) {
-		found = slices.DeleteFunc(found, func(f finding) bool { return f.harm != harmUnread })
+	// Several sections hide no other fault, as Classic still reads the footer of such a message.
+	if slices.ContainsFunc(found, func(f finding) bool { return f.harm == harmUnread && f.part.in != inSections }) {
+		found = slices.DeleteFunc(found, func(f finding) bool { return f.harm != harmUnread && !f.evenUnread })
 	}
 	return found
 }
@@ -133,21 +139,38 @@ func (m *RawMessage) parts(now int64) iter.Seq[part] {
 			!p.entries(inProperty, m.ApplicationProperties, yield) {
 			return
 		}
-		p.in, p.key, p.name = inBody, nil, nil
-		if len(m.Body) == 0 {
-			yield(p.holding(nil))
+		p.body(m.Body, yield)
+	}
+}
+
+// body yields the value of each section, the entries of the footer, and then several sections as a whole.
+func (p *part) body(body []byte, yield func(part) bool) {
+	p.in, p.key, p.name = inBody, nil, nil
+	if len(body) == 0 {
+		yield(p.holding(nil))
+		return
+	}
+	var r wire.Reader
+	r.Reset(body, 0)
+	var footer []byte
+	for kind := SectionKind(0); r.Len() > 0 && r.Err() == nil; p.sections++ {
+		start := r.Offset()
+		kind = readBodySection(&r, kind)
+		value := r.Value()
+		if kind == SectionFooter && r.Err() == nil {
+			footer = r.Since(start)
+			break
 		}
-		r.Reset(m.Body, 0)
-		for kind := SectionKind(0); r.Len() > 0 && r.Err() == nil; {
-			start := r.Offset()
-			kind = readBodySection(&r, kind)
-			if value := r.Value(); kind == SectionFooter && r.Err() == nil {
-				p.entries(inFooter, r.Since(start), yield)
-				return
-			} else if !yield(p.holding(value)) {
-				return
-			}
+		if !yield(p.holding(value)) {
+			return
 		}
+	}
+	if !p.entries(inFooter, footer, yield) {
+		return
+	}
+	if p.sections > 1 {
+		p.in, p.hasFooter = inSections, footer != nil
+		yield(*p)
 	}
 }
 
@@ -185,7 +208,7 @@ func (p *part) place() (what, name string) {
 	switch p.in &^ inKeys {
 	case inField:
 		return "field", p.field.String()
-	case inBody:
+	case inBody, inSections:
 		return "message", "body"
 	case inProperty:
 		what = "property"
@@ -211,7 +234,7 @@ func (c *checker) faults() {
 	for i := range c.peers {
 		for _, f := range c.m.findings(&c.peers[i], created) {
 			what, in := f.place()
-			if f.part.in != inField && f.part.in != inBody {
+			if f.part.in&(inField|inBody|inSections) == 0 {
 				in = what + " " + in
 			}
 			c.add(in, c.peers[i].Product, f.effect)

@@ -189,28 +189,79 @@ func (p part) isNotTrue() bool {
 	return !value && !strings.EqualFold(text, "true")
 }
 
-// isCron reports whether Classic takes the value for a cron entry (CronParser).
-func (p part) isCron() bool {
-	text, _ := p.javaText()
-	limits := [...][2]int{{0, 60}, {0, 24}, {1, 32}, {1, 12}, {0, 6}}
-	tokens := strings.Fields(text)
-	if len(tokens) != len(limits) {
-		return false
-	}
-	for i, token := range tokens {
-		values, step, steps := strings.Cut(token, "/")
-		if n, err := strconv.Atoi(step); steps && (err != nil || n == 0) {
+// restartsDecoding reports whether Classic forgets all that precedes the body. Proton-J reads one section of the
+// body and the next, and Classic decodes what is left as the whole message (EncodedMessage.decode).
+func (p part) restartsDecoding() bool { return p.sections > 2 || p.hasFooter }
+
+// holdsPrimitiveArray reports whether the value has an array of Java's primitives. Classic encodes a message anew
+// to redeliver it (AMQPNativeOutboundTransformer), and Proton-J fails on such an array unless it is the whole body
+// or an element of another array.
+func (p part) holdsPrimitiveArray() bool {
+	return p.mayHoldArray() && p.isOrHolds(func(v RawValue, depth int, _ bool) bool {
+		const primitives typeSet = 1<<wire.Boolean | 1<<wire.Byte | 1<<wire.Short | 1<<wire.Int | 1<<wire.Long |
+			1<<wire.Float | 1<<wire.Double | 1<<wire.Char
+		r := wire.NewReader(v)
+		if r.Next() != wire.Array || p.in == inBody && depth == 0 {
 			return false
 		}
-		for _, value := range strings.FieldsFunc(values, func(r rune) bool { return r == ',' || r == '-' }) {
-			n, err := strconv.Atoi(value)
-			outside := !steps && (n < limits[i][0] || n > limits[i][1]) // a step may skip such values
-			if value != "*" && value != "?" && (err != nil || outside) {
-				return false
-			}
-		}
+		_, constructor, _ := r.Array()
+		return len(constructor) == 1 && primitives.has(wire.ElementType(constructor))
+	})
+}
+
+// isCron reports whether Classic takes the value for a cron entry (CronParser.validate).
+func (p part) isCron() bool {
+	text, _ := p.javaText()
+	limits := [...]cronRange{{0, 60}, {0, 24}, {1, 32}, {1, 12}, {0, 6}}
+	fields := strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(" \t\n\r\f", r) })
+	return slices.EqualFunc(limits[:], fields, cronRange.admits)
+}
+
+// A cronRange holds the numbers from first to last. It is empty if first is greater.
+type cronRange struct{ first, last int64 }
+
+// admits reports whether a field of a cron entry selects at least one number, and none outside the range.
+// A step selects its own multiples, so 5/15 selects nothing (CronParser.calculateValues).
+func (limits cronRange) admits(field string) bool {
+	list, divisor, hasStep := strings.Cut(field, "/")
+	if !hasStep {
+		divisor = "1"
 	}
-	return true
+	step, err := strconv.ParseInt(divisor, 10, 32)
+	if err != nil || step == 0 {
+		return false
+	}
+	step = max(step, -step)
+	selects := false
+	for item := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' }) {
+		r, ok := limits.parse(item)
+		if !ok {
+			return false
+		}
+		first := (r.first + step - 1) / step * step // r.first is not negative
+		if first > r.last {
+			continue
+		}
+		if first < limits.first || r.last/step*step > limits.last {
+			return false
+		}
+		selects = true
+	}
+	return selects
+}
+
+// parse returns the numbers of an item in a field: all within the limits, a range, or a single one.
+func (limits cronRange) parse(item string) (_ cronRange, ok bool) {
+	if item == "*" || item == "?" {
+		return limits, true
+	}
+	from, to, isRange := strings.Cut(item, "-")
+	if !isRange {
+		to = from
+	}
+	first, errFirst := strconv.ParseInt(from, 10, 32)
+	last, errLast := strconv.ParseInt(to, 10, 32)
+	return cronRange{first, last}, errFirst == nil && errLast == nil
 }
 
 // isBadAddress reports whether the field to or reply-to is no destination for Classic.
@@ -222,19 +273,33 @@ func (p part) isBadAddress() bool {
 	return ok && !isClassicAddress(address)
 }
 
+// isNamelessReplyTo reports whether the field reply-to has options and no name. Classic stores the empty name,
+// and takes its store for corrupt when it reads that back (ActiveMQDestination.setPhysicalName).
+func (p part) isNamelessReplyTo() bool {
+	if p.field != FieldReplyTo || bytes.IndexByte(p.value, '?') < 0 {
+		return false
+	}
+	address, _ := p.value.text(wire.String)
+	name, _, hasOptions := bytes.Cut(address, []byte("?"))
+	return hasOptions && isEmptyName(name)
+}
+
+func isJavaBlank(r rune) bool { return r <= ' ' }
+
+// isEmptyName reports whether only white space follows the prefix of an address.
+func isEmptyName(name []byte) bool {
+	for _, prefix := range [...]string{"queue://", "topic://", "temp-queue://", "temp-topic://"} {
+		if len(name) >= len(prefix) && string(name[:len(prefix)]) == prefix {
+			name = name[len(prefix):]
+			break
+		}
+	}
+	return len(bytes.TrimFunc(name, isJavaBlank)) == 0
+}
+
 // isClassicAddress reports whether Classic can make a destination of an address (ActiveMQDestination).
 func isClassicAddress(address []byte) bool {
-	isBlank := func(r rune) bool { return r <= ' ' }
-	isEmpty := func(name []byte) bool {
-		for _, prefix := range [...]string{"queue://", "topic://", "temp-queue://", "temp-topic://"} {
-			if len(name) >= len(prefix) && string(name[:len(prefix)]) == prefix {
-				name = name[len(prefix):]
-				break
-			}
-		}
-		return len(bytes.TrimFunc(name, isBlank)) == 0
-	}
-	if isEmpty(address) {
+	if isEmptyName(address) {
 		return false
 	}
 	names, options, _ := bytes.Cut(address, []byte("?"))
@@ -248,7 +313,7 @@ func isClassicAddress(address []byte) bool {
 	for _, rest, more := bytes.Cut(names, []byte(",")); more; {
 		var name []byte
 		name, rest, more = bytes.Cut(rest, []byte(","))
-		if name = bytes.TrimFunc(name, isBlank); len(name) > 0 && isEmpty(name) {
+		if name = bytes.TrimFunc(name, isJavaBlank); len(name) > 0 && isEmptyName(name) {
 			return false
 		}
 	}

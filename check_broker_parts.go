@@ -47,6 +47,13 @@ func (p part) isUndecodableProperty() bool {
 	return p.key.typ() != wire.String || isInvalidString(p.key, 0, true) || undecodedTypes.has(p.typ) && p.isUndecodable()
 }
 
+// mayHoldArray reports whether any byte of the value is the format code of an array [amqp 1.6.24]. That is much
+// quicker than a walk through a list or map.
+func (p part) mayHoldArray() bool {
+	const array8, array32 = 0xe0, 0xf0
+	return bytes.IndexByte(p.value, array8) >= 0 || bytes.IndexByte(p.value, array32) >= 0
+}
+
 // isZeroWidthArray reports whether an array has elements, and none of them has bytes, such as true.
 func isZeroWidthArray(v RawValue, _ int, _ bool) bool {
 	r := wire.NewReader(v)
@@ -64,7 +71,7 @@ func (p part) holdsZeroWidthArray() bool { return p.isOrHolds(isZeroWidthArray) 
 
 // endsInZeroWidthArray reports whether the message ends with such an array, which Proton-J takes for truncated.
 func (p part) endsInZeroWidthArray() bool {
-	return p.isOrHolds(func(v RawValue, _ int, _ bool) bool {
+	return p.mayHoldArray() && p.isOrHolds(func(v RawValue, _ int, _ bool) bool {
 		return isZeroWidthArray(v, 0, false) && bytes.HasSuffix(p.message, v)
 	})
 }

@@ -26,6 +26,7 @@ const (
 	endsConsumers  = ": accepted, and then closes the connection of every consumer"
 	neverDelivered = ": accepted, but never delivered"
 	storedUnread   = ": the message is stored unread, so its delay is ignored, as are its group, time to live and selectors"
+	notRedelivered = "once it is handed back, the message is not delivered again to that consumer"
 )
 
 // rejectedIfFirst is an effect at Artemis, which routes later messages of a link as it did the first.
@@ -36,6 +37,7 @@ const (
 	haveSenderMend = "have its sender correct it"
 	sendAsText     = "send the value as a string or a long, or in the body"
 	renameProperty = "rename the property"
+	sendOneSection = "join the sections into one"
 )
 
 const (
@@ -66,13 +68,24 @@ var classicFaults = [...]fault{ // see check_broker_classic.go
 	{in: inField, has: func(p part) bool { return p.hasWrongType() || p.isWrongID() }, harm: harmUnread, effect: "a field of the wrong type" + storedUnread, remedy: haveSenderMend},
 	{in: inField, types: 1 << wire.String, has: part.isBadAddress, harm: harmUnread, effect: "an address with an empty name or invalid options" + storedUnread, remedy: "name a destination, or leave it out"},
 	{in: anywhere, types: undecodedTypes, has: part.isUndecodable, harm: harmUnread, effect: "a malformed value or invalid UTF-8" + storedUnread, remedy: haveSenderMend},
-	{in: inBody, types: nestingTypes, has: part.endsInZeroWidthArray, harm: harmUnread, effect: "a last array whose elements have no bytes" + storedUnread, remedy: "send a list"},
+	{in: inBody, types: nestingTypes, has: part.endsInZeroWidthArray, harm: harmUnread,
+		effect: "a last array whose elements have no bytes" + storedUnread + "; " + notRedelivered, remedy: "send a list"},
+
+	{in: inSections, has: part.restartsDecoding, harm: harmUnread,
+		effect: "more than two sections, or two and a footer: the message is stored without its header and properties, as non-persistent, " +
+			"so its delay is ignored, as are its group, time to live and selectors; a redelivery has only a part of it", remedy: sendOneSection},
+	{in: inSections, has: func(p part) bool { return !p.restartsDecoding() }, harm: harmMisread, evenUnread: true,
+		effect: "two sections: a redelivery has only the first, as has every delivery with the jms transformer", remedy: sendOneSection},
+	{in: inEntries | inBody, types: nestingTypes, has: part.holdsPrimitiveArray, harm: harmMisread, evenUnread: true,
+		effect: "an array of booleans, signed numbers or chars: " + notRedelivered, remedy: "send a list, such as a []any"},
 
 	{in: inCopied, types: 1<<wire.List | 1<<wire.Map, has: part.holdsForeignValue, harm: harmFatal,
 		effect: "a list or map with more than signed numbers, booleans, strings, lists and maps with string keys" + endsSender, remedy: sendAsText},
 	{in: inCopied, has: part.hasLongName, harm: harmFatal, effect: "a name of 64 KiB" + endsSender, remedy: "shorten it"},
 	{in: inField | inProperty, types: textTypes, has: part.isLongField, harm: harmFatal,
 		effect: "a text of 64 KiB: the message is rejected, yet may be delivered, and holds up the next", remedy: "shorten it"},
+	{in: inField, types: 1 << wire.String, has: part.isNamelessReplyTo, harm: harmMayBeFatal,
+		effect: "options without a name: the broker shuts down if it reads the message from its store, as after a restart", remedy: "name a destination, or leave it out"},
 	{in: inProperty, name: "JMS_AMQP_MESSAGE_FORMAT", has: part.isNoLong, harm: harmFatal, effect: "not a long" + neverDelivered, remedy: renameProperty},
 	{in: inProperty, name: "JMS_AMQP_NATIVE", types: ^(textTypes | 1<<wire.Boolean | 1<<wire.Null), harm: harmFatal, effect: "not a boolean" + neverDelivered, remedy: renameProperty},
 	{in: inProperty, name: "JMS_AMQP_NATIVE", types: textTypes | 1<<wire.Boolean | 1<<wire.Null, has: part.isNotTrue, harm: harmMisread,
@@ -109,6 +122,8 @@ var rabbitFaults = [...]fault{ // amqp10_framing, amqp10_binary_parser, mc_amqp,
 	{in: inBody, types: 1 << wire.None, has: part.isMalformed, harm: harmMayBeFatal, effect: "malformed or mixed sections" + endsSender + " (in 4.3)", remedy: haveSenderMend},
 	{in: inAnnotation, name: "x-cc", types: ^typeSet(1 << wire.Null), has: part.isNoListOfStrings, harm: harmFatal, spares: (*Peer).ignoresCC,
 		effect: "not a list of strings" + endsSender + " (from 4.1)", remedy: "send a []any of strings"},
+	{in: inAnnotation, name: "x-stream-filter-value", types: ^typeSet(1 << wire.String), harm: harmMayBeFatal,
+		effect: "not a string" + endsSender + " (at a stream)", remedy: "send a string"},
 	{in: inAnnotation, name: "x-basic-expiration", types: 1 << wire.String, has: part.isBadExpiration, harm: harmFatal,
 		effect: "not a number of milliseconds" + endsSender, remedy: "remove it, and set a time to live"},
 	{in: inAnnotation, name: "x-basic-priority", has: part.isBadPriority, harm: harmFatal, effect: "not from 0 to 255" + endsConsumers, remedy: "remove it, and set a priority"},

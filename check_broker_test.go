@@ -5,12 +5,19 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
 // The census in internal/interop compares the table with the brokers. These rows pin the words and the limits.
 func TestFindings(t *testing.T) {
-	const body = `00 53 77 a1 01 "a"`
+	const (
+		body     = `00 53 77 a1 01 "a"`
+		data     = ` 00 53 75 a0 01 "a"`
+		sequence = ` 00 53 76 c0 02 01 41`
+		footer   = ` 00 53 78 c1 07 02 a3 03 "x-k" 41`
+		doubles  = ` e0 0a 01 82 3ff8000000000000`
+	)
 	for _, row := range []struct {
 		rule string
 		peer Peer
@@ -32,6 +39,28 @@ func TestFindings(t *testing.T) {
 		{"reserved key", RabbitMQ(), `00 53 72 c1 05 02 a3 01 "k" 41` + body, `annotation "k": a key that does not start with x-`},
 		{"reserved key", RabbitMQ3(), `00 53 72 c1 05 02 a3 01 "k" 41` + body, ""},
 		{"null", RabbitMQ(), `00 53 72 c1 07 02 a3 03 "x-k" 40` + body, `annotation "x-k": null`},
+
+		{"one section and a footer", ActiveMQ(), data + footer, ""},
+		{"two sections", ActiveMQ(), data + data, "message body: two sections: a redelivery has only the first"},
+		{"two sequences", ActiveMQ(), sequence + sequence, "message body: two sections: a redelivery has only the first"},
+		{"two sections and a footer", ActiveMQ(), data + data + footer, "message body: more than two sections, or two and a footer"},
+		{"three sections", ActiveMQ(), data + data + data, "message body: more than two sections"},
+		{"four sequences", ActiveMQ(), sequence + sequence + sequence + sequence, "message body: more than two sections"},
+		{"three sections", Artemis(), data + data + data + footer, ""},
+
+		{"array of double", ActiveMQ(), `00 53 77` + doubles, ""},
+		{"map of an array of double", ActiveMQ(), `00 53 77 c1 10 02 a1 01 "k"` + doubles, "message body: an array of booleans, signed numbers or chars"},
+		{"sequence of an array of double", ActiveMQ(), `00 53 76 c0 0d 01` + doubles, "message body: an array of booleans"},
+		{"map of an array of uint", ActiveMQ(), `00 53 77 c1 0c 02 a1 01 "k" e0 06 01 70 00000001`, ""},
+		{"map of the bytes of an array", ActiveMQ(), `00 53 77 c1 12 02 a1 01 "k" a0 0c` + doubles, ""},
+		{"array of double", ActiveMQ(), `00 53 71 c1 10 02 a3 01 "k"` + doubles + body, `delivery-annotation "k": an array of booleans`},
+
+		{"reply-to of options alone", ActiveMQ(), `00 53 73 c0 13 05 40 40 40 40 a1 0c "queue://?a=b"` + body, "field reply-to: options without a name"},
+		{"reply-to with options", ActiveMQ(), `00 53 73 c0 14 05 40 40 40 40 a1 0d "queue://q?a=b"` + body, ""},
+		{"to of options alone", ActiveMQ(), `00 53 73 c0 06 03 40 40 a1 01 "?"` + body, ""},
+
+		{"filter value as a long", RabbitMQ(), `00 53 72 c1 1a 02 a3 15 "x-stream-filter-value" 55 07` + body, `annotation "x-stream-filter-value": not a string`},
+		{"filter value as a string", RabbitMQ(), `00 53 72 c1 1b 02 a3 15 "x-stream-filter-value" a1 01 "7"` + body, ""},
 	} {
 		found := parseRaw(t, encoded(t, row.msg)).findings(&row.peer, 1)
 		if row.want == "" {
@@ -44,13 +73,41 @@ func TestFindings(t *testing.T) {
 	}
 }
 
-// Classic takes these entries, so a refusal would stop a schedule that works.
-func TestValidCronEntriesHaveNoFinding(t *testing.T) {
+// harmsAtClassic returns the harm of each finding.
+func harmsAtClassic(t *testing.T, m *amqp.Message) (harms []harm) {
 	classic := ActiveMQ()
-	for _, entry := range []string{"* * * * *", "0 12 ? * 1-5", "*/15 0,12 1 1-12/2 0", " 60 24 32 12 6 "} {
-		m := &amqp.Message{Value: "a", ApplicationProperties: map[string]any{"AMQ_SCHEDULED_CRON": entry}}
-		require.Empty(t, parseRaw(t, must(m.MarshalBinary())).findings(&classic, 1), entry)
+	for _, f := range parseRaw(t, must(m.MarshalBinary())).findings(&classic, 1) {
+		harms = append(harms, f.harm)
 	}
+	return harms
+}
+
+func TestUnreadMessageKeepsFaultsThatStillShow(t *testing.T) {
+	symbols := []any{amqp.Symbol("s")}
+	for name, row := range map[string]struct {
+		m    amqp.Message
+		want []harm
+	}{
+		"property is not read": {amqp.Message{Value: "a", ApplicationProperties: map[string]any{"when": sentAt(), "p": symbols}}, []harm{harmUnread}},
+		"redelivery":           {amqp.Message{Value: "a", ApplicationProperties: map[string]any{"p": []float64{1.5}}}, []harm{harmUnread, harmMisread}},
+		"footer is read":       {amqp.Message{Data: [][]byte{{1}, {2}}, Footer: amqp.Annotations{"x-k": symbols}}, []harm{harmFatal, harmUnread}},
+	} {
+		assert.Equal(t, row.want, harmsAtClassic(t, &row.m), name)
+	}
+}
+
+// The verdicts are those of CronParser.validate in ActiveMQ Classic 6.3.1.
+func TestCronEntries(t *testing.T) {
+	check := func(want []harm, entries ...string) {
+		for _, entry := range entries {
+			assert.Equal(t, want, harmsAtClassic(t, &amqp.Message{Value: "a", ApplicationProperties: map[string]any{"AMQ_SCHEDULED_CRON": entry}}), entry)
+			assert.Equal(t, want, harmsAtClassic(t, &amqp.Message{Value: "a", Annotations: amqp.Annotations{"x-opt-delivery-cron": entry}}), entry)
+		}
+	}
+	check(nil, "* * * * *", "0 12 ? * 1-5", "*/15 0,12 1 1-12/2 0", " 60 24 32 12 6 ", "0 22-23,0-2 * * *", "0 22-2,5 * * *", "0/15 * * * *",
+		"0 0 1-33/2 * *", "0 99-98,1 * * *", "*/-5 * * * *", "1,,2, * * * *", "*,5 * * * *", "+5 * * * *", "0 1--5,3 * * *", "*/100 * * * *")
+	check([]harm{harmUnread}, "0 22-2 * * *", "5/15 * * * *", "0 0 * */13 *", "0 0 0-10/5 * *", "0 1-2-3 * * *", "0 *-5 * * *", ", * * * *",
+		"0 -5 * * *", "0 5- * * *", "/5 * * * *", "0-30/5,45 * * * *", "0-90/30 * * * *", "0\v0 * * *", "*/4294967297 * * * *")
 }
 
 // ordinaryForTable returns an encoded message that every broker takes.

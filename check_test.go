@@ -173,10 +173,13 @@ func TestCheck(t *testing.T) {
 		}},
 		{"several sections", Artemis(), header + `00 53 75 a0 00 00 53 75 a0 00`, []string{"body: Qpid JMS: several sections: only the last is read", "body: Qpid JMS: no x-opt-jms-msg-type: read as a BytesMessage, also if it is a text"}},
 		{"several sections", ActiveMQ(), header + `00 53 75 a0 00 00 53 75 a0 00`, []string{
-			"body: Qpid JMS: several sections: only the last is read",
-			"body: ActiveMQ Classic: several sections: only the first is kept", "body: Qpid JMS: no x-opt-jms-msg-type: read as a BytesMessage, also if it is a text",
+			"body: ActiveMQ Classic: two sections: a redelivery has only the first, as has every delivery with the jms transformer",
+			"body: Qpid JMS: several sections: only the last is read", "body: Qpid JMS: no x-opt-jms-msg-type: read as a BytesMessage, also if it is a text",
 		}},
-		{"several sequences", ActiveMQ(), header + `00 53 76 45 00 53 76 45`, []string{"body: Qpid JMS: several sections: only the last is read", "body: Qpid JMS: no x-opt-jms-msg-type: read as an ObjectMessage, not a StreamMessage"}},
+		{"several sequences", ActiveMQ(), header + `00 53 76 45 00 53 76 45`, []string{
+			"body: ActiveMQ Classic: two sections: a redelivery has only the first, as has every delivery with the jms transformer",
+			"body: Qpid JMS: several sections: only the last is read", "body: Qpid JMS: no x-opt-jms-msg-type: read as an ObjectMessage, not a StreamMessage",
+		}},
 		{"map with characters above U+FFFF", ActiveMQ(), header + `00 53 72 c1 17 02 a3 12 "x-opt-jms-msg-type" 51 02 00 53 77 c1 0f 04 a1 01 "a" a1 00 a1 01 "b" a1 04 f09f9880`, []string{
 			"body: ActiveMQ Classic: a character above U+FFFF in a map becomes invalid UTF-8, and Qpid JMS loses the message",
 		}},
@@ -593,7 +596,7 @@ func TestCheckListsOnce(t *testing.T) {
 		{"sequences", func(n int) []byte { return bytes.Repeat(encoded(t, `00 53 76 45`), n) }},
 		{"null keys in body", func(n int) []byte { return aMap(0x77, n, `40 40`) }},
 	} {
-		want := Check(row.msg(2), Peer{})
+		want := Check(row.msg(3), Peer{})
 		require.NotEmpty(t, want, row.rule)
 		require.Equal(t, want, Check(row.msg(10_000), Peer{}), row.rule)
 		once := map[Problem]bool{}

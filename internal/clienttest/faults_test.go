@@ -57,6 +57,8 @@ func TestClientRefusesWhatBrokerCannotTake(t *testing.T) {
 		"timestamp and delay":  {namedClassic, withProperty("when", time.Unix(1, 0)), time.Hour, `property "when": at ActiveMQ Classic, a timestamp`},
 		"annotation and delay": {namedClassic, withAnnotation("x-opt-enqueued-time", time.Unix(1, 0)), time.Hour, `annotation "x-opt-enqueued-time"`},
 		"name and delay":       {namedClassic, withProperty("JMSXDeliveryCount", "two"), time.Hour, `property "JMSXDeliveryCount"`},
+		"sections and delay":   {namedClassic, &amqpjms.Message{Body: amqpjms.Body{Sequences: [][]any{{"a"}, {"b"}, {"c"}}}}, time.Hour, "join the sections"},
+		"cron entry and delay": {namedClassic, withProperty("AMQ_SCHEDULED_CRON", "0 22-2 * * *"), time.Hour, `property "AMQ_SCHEDULED_CRON"`},
 		"list of symbols":      {namedClassic, withProperty("p", []any{amqp.Symbol("s")}), 0, `property "p"`},
 		"list":                 {namedBrokerJ, withProperty("p", []any{"s"}), 0, `property "p": at Qpid Broker-J, a list`},
 		"reserved key":         {namedRabbit, withAnnotation("kafka_key", "k"), 0, "start it with x-"},
@@ -115,6 +117,9 @@ func TestClientWarnsOnceOfFault(t *testing.T) {
 	withRigs(t, map[string]row{
 		"no delay":                  {product: namedClassic, m: withProperty("when", time.Unix(1, 0))},
 		"stored unread, so no harm": {product: namedClassic, m: both},
+		"three sections":            {product: namedClassic, m: &amqpjms.Message{Body: amqpjms.Body{Sequences: [][]any{{"a"}, {"b"}, {"c"}}}}},
+		"array in a map":            {product: namedClassic, m: &amqpjms.Message{Body: amqpjms.Body{Value: map[string]any{"k": []float64{1.5}}}}},
+		"only a stream fails":       {product: namedRabbit, m: withAnnotation("x-stream-filter-value", int64(7))},
 		"a version serves it":       {product: namedRabbit, m: withProperty("p", amqpjms.RawValue("\xe0\x02\x02\x41"))},
 		"product is not detected":   {peer: amqpjms.BrokerJ(), m: withProperty("p", []any{"s"})},
 	}, func(t *testing.T, g *rig, row row) {
