@@ -79,10 +79,14 @@ type part struct {
 	wait    int64 // the milliseconds of delay that the annotations ask for, if AMQ_SCHEDULED_DELAY may compete
 }
 
-// isIn reports whether a part has the fault.
+// concerns reports whether a part has the place and the type of the fault. It is small enough to be inlined.
+func (f *fault) concerns(p *part) bool {
+	return f.in&(p.in|inKeys) == p.in && (f.types == 0 || f.types.has(p.typ))
+}
+
+// isIn reports whether a part that the fault concerns has the fault.
 func (f *fault) isIn(p *part) bool {
-	inPlace := f.in&p.in == p.in && f.in&inKeys == p.in&inKeys
-	return inPlace && (f.types == 0 || f.types.has(p.typ)) && (f.name == "" || f.name == string(p.name)) && (f.has == nil || f.has(*p))
+	return (f.name == "" || f.name == string(p.name)) && (f.has == nil || f.has(*p))
 }
 
 // maxFindings is the most parts that are reported for a row, as a message can have a million.
@@ -104,7 +108,8 @@ func (m *RawMessage) findings(peer *Peer, now int64) (found []finding) {
 	var counts [max(len(artemisFaults), len(classicFaults), len(brokerJFaults), len(rabbitFaults))]int
 	for p := range m.parts(now) {
 		for i := range table {
-			if f := &table[i]; f.in&p.in != 0 && counts[i] < maxFindings && f.isIn(&p) {
+			f := &table[i]
+			if f.concerns(&p) && counts[i] < maxFindings && f.isIn(&p) {
 				found = append(found, finding{f, p})
 				counts[i]++
 			}
