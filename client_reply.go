@@ -54,8 +54,12 @@ func (c *Client) answer(request View, m *Message) (Producer, Message, error) {
 // if the destination is temporary, so for other destinations the log names the other causes too.
 func (c *Client) logDroppedReply(ctx context.Context, to Destination, err error) {
 	why := "the requester has left"
+	// RabbitMQ passes on any reply-to of STOMP and AMQP 0-9-1 as the name of a queue.
+	rabbitQueue := to.Kind == Queue && c.last().mayHave((*Peer).isRabbitMQ)
 	switch {
-	case to.Kind == Queue && c.last().mayHave((*Peer).isRabbitMQ) && strings.Contains(to.Name, "/"): // Spring AMQP writes EXCHANGE/KEY
+	case rabbitQueue && strings.HasPrefix(to.Name, "/"):
+		why = "no queue has that name; a STOMP requester must set reply-to to /temp-queue/NAME, or to a queue's name without /queue/"
+	case rabbitQueue && strings.Contains(to.Name, "/"): // Spring AMQP writes EXCHANGE/KEY
 		why = "no queue has that name; the address of an exchange is /exchanges/NAME/KEY"
 	case to.Kind == Queue:
 		why = "no queue has that name: the reply-to is wrong, or " + why
