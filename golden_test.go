@@ -528,7 +528,7 @@ func TestGoAMQPAgrees(t *testing.T) {
 func deviationCases(t *testing.T) map[string]string {
 	t.Helper()
 	all := map[string]string{}
-	for _, set := range fixtureSets() {
+	for _, set := range append(fixtureSets(), protocolSet()) {
 		names := map[string][]string{}
 		for _, c := range set.cases(t) {
 			for _, d := range c.Deviations() {
@@ -1367,6 +1367,9 @@ func receiverOf(t *testing.T, c golden.Case) Consumer {
 	r := Consumer{Destination: destinationFrom(t, consumer)}
 	if strings.Contains(c.Text("options"), "profile=prefix") {
 		r.Peer = Peer{QueuePrefix: "q://", TopicPrefix: "t://"}
+	}
+	if strings.Contains(c.Text("options"), "profile=classic") {
+		r.Peer = Peer{QueuePrefix: "queue://", TopicPrefix: "topic://"}
 	}
 	return r
 }

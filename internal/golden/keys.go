@@ -57,6 +57,13 @@ func ReceiveKeys() []Key {
 		viewKeys(""), oursKeys())
 }
 
+// ProtocolKeys returns the keys of testdata/other-protocols: [ReceiveKeys], what the sender set, and
+// when the message was sent and delivered.
+func ProtocolKeys() []Key {
+	return append(ReceiveKeys(), kind(Typed, "set.body", "set.deliveryMode", "set.priority", "set.timeToLive", "set.deliveryDelay",
+		"set.JMSMessageID", "set.JMSCorrelationID", "set.JMSReplyTo", "set.JMSXGroupID", "sentAfter", "deliveredBefore")...)
+}
+
 // EncoderKeys returns the keys of testdata/encoders: the bytes and the fields in them.
 func EncoderKeys() []Key {
 	return slices.Concat(kind(Text, "note"), kind(Wire, "wire"), fieldKeys(), oursKeys())

@@ -21,6 +21,7 @@ func sets() map[string][]Key {
 		"service-bus":      ServiceBusKeys(),
 		"go-programs":      ProgramKeys(),
 		"selectors":        SelectorKeys(),
+		"other-protocols":  ProtocolKeys(),
 	}
 }
 
@@ -88,6 +89,9 @@ func TestCounts(t *testing.T) {
 		"service-bus/send-mqlight.txt":       {"mqlight 2.0.2019041500 (IBM MQ Light, JavaScript)": 9},
 		"service-bus/send-python.txt":        {"azure-servicebus 7.15.0 (Python)": 31},
 		"go-programs/go-amqp.txt":            {"go-amqp 1.7.0": 13},
+		"other-protocols/artemis.txt":        {"ActiveMQ Artemis 2.55.0": 15},
+		"other-protocols/classic.txt":        {"ActiveMQ Classic 6.3.1": 9},
+		"other-protocols/rabbitmq.txt":       {"RabbitMQ 4.2.5": 12},
 	}
 	got := map[string]map[string]int{}
 	every(t, func(_ *testing.T, set string, c Case) {
@@ -187,6 +191,8 @@ func TestCasesSayWhatTheyExpect(t *testing.T) {
 			}
 		case "go-programs":
 			require.True(t, has("program") && (has("wire") || has("error.message")), c.At())
+		case "other-protocols":
+			require.True(t, has("note") && has("set.deliveryMode") && has("wire") && has("type"), c.At())
 		case "selectors":
 			require.True(t, has("selector") && has("wire") && has("expected"), c.At())
 		default:
