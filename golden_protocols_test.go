@@ -205,7 +205,7 @@ func TestConvertedRequestsAreAnswered(t *testing.T) {
 			assert.Equal(t, m.text("JMSCorrelationID"), a.CorrelationID.String())
 			return
 		}
-		// The two ids differ only for OpenWire at Artemis.
-		assert.Contains(t, []string{m.text("set.JMSMessageID"), m.text("JMSMessageID")}, a.CorrelationID.String())
+		// The requester waits for its own id, which Artemis replaces in a message from OpenWire.
+		assert.Equal(t, m.text("set.JMSMessageID"), a.CorrelationID.String())
 	})
 }
