@@ -194,10 +194,10 @@ func (p *Peer) timingOf(r hold, t wire.Type) timing {
 // be unset.
 func (p *Peer) ignores(form DelayForm) bool {
 	switch {
-	case p.Delay == DelayUnset || p.Delay == form:
+	case p.Delay == DelayUnset || p.Delay == form || p.Delay != DelayNone && p.servesForm(form):
 		return false
 	case form == DelayRelative && p.Delay == DelayAbsolute:
-		return p.servesForm(DelayAbsolute) && !p.servesForm(form)
+		return p.servesForm(DelayAbsolute)
 	case form == DelayAbsolute && (p.Delay == DelayEnqueueTime || p.Delay == DelayRelative):
 		return false // used by the first's JMS client, and by a Forwarder to the second
 	case form == DelayRelative || form == DelayAbsolute:

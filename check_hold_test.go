@@ -37,6 +37,7 @@ func TestCheckAndCompleteAgreeOnWhatIsHeld(t *testing.T) {
 		{"ignored form beside a supported one", BrokerJ(), amqp.Annotations{at: sent + hour, in: hour}, nil, false},
 		{"wrong type beside a delay that is as long", Artemis(), amqp.Annotations{at: *afterSend(hour), in: hour}, nil, false},
 		{"wrong type beside a shorter delay", Artemis(), amqp.Annotations{at: *afterSend(hour), in: int64(1000)}, nil, true},
+		{"supported form that the Peer does not name", Peer{Product: productArtemis, Delay: DelayEnqueueTime}, amqp.Annotations{in: hour}, nil, false},
 		{"ignored form that is over", BrokerJ(), amqp.Annotations{in: int64(0)}, nil, false},
 	} {
 		m := &amqp.Message{Annotations: c.annotations, ApplicationProperties: c.properties, Value: "x",

@@ -173,6 +173,7 @@ func TestDeprecatedServed(t *testing.T) {
 		absolute = `a3 13 "x-opt-delivery-time" 81 000001a22d1b7809`
 		relative = `a3 14 "x-opt-delivery-delay" 71 00001388`
 		enqueue  = `a3 1c "x-opt-scheduled-enqueue-time" 83 000001a22d1b7809`
+		body     = ` 00 53 77 40`
 	)
 	f := Forwarder{From: ActiveMQ(), To: RabbitMQ(), Served: true}
 	early := time.UnixMilli(sent + 4999)
@@ -181,9 +182,9 @@ func TestDeprecatedServed(t *testing.T) {
 		{"unreadable delay", `00 53 72 c1 18 02 a3 13 "x-opt-delivery-time" 56 02`, header},
 		{"relative delay without a creation-time", `00 53 72 c1 1c 02` + relative, header},
 	} {
-		got, err := f.Append(nil, encoded(t, row.msg), early)
+		got, err := f.Append(nil, encoded(t, row.msg+body), early)
 		require.NoError(t, err, row.rule)
-		require.Equal(t, encoded(t, row.want), got, row.rule)
+		require.Equal(t, encoded(t, row.want+body), got, row.rule)
 	}
 	out, err := f.Forward(&amqp.Message{Annotations: amqp.Annotations{"x-opt": true, "x-opt-delivery-time": int64(sent + 5000)}}, early)
 	require.NoError(t, err)

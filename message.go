@@ -113,7 +113,7 @@ func (e Editor) SetBody(m *amqp.Message, b Body) {
 	}
 	setAnnotation(m, b.Annotation, AnnotationMessageKind)
 	m.Data, m.Sequence, m.Value = b.Data, b.Sequences, b.Value
-	if _, ok := m.ApplicationProperties[propertyContentLength]; ok && tracesOf(m).hasWrongLength() {
+	if _, ok := m.ApplicationProperties[propertyContentLength]; ok && tracesOf(m).hasWrongLength(&e.Peer) {
 		removeApplicationProperty(m, propertyContentLength)
 	}
 }
@@ -477,8 +477,8 @@ func (p *Producer) newID() ID {
 // schedule: delete that property first to keep a new schedule. For RabbitMQ it removes message
 // annotations that are null. Delivery annotations stay: remove them before resending a received message.
 //
-// Of a converted message, Apply removes OpenWire's __HDR_ properties if the id changes, and STOMP's
-// content-length if it does not fit the body.
+// Of a converted message, Apply removes OpenWire's __HDR_ properties and STOMP's content-length if they
+// no longer fit the id or the body. That page says how it tells.
 //
 // The error, a *[ValueError], is for a delay that the peer does not support, a body of mixed
 // sections, and values that go-amqp cannot write or would change: invalid text, more than 100 nested
@@ -515,7 +515,7 @@ func (s *Stamp) apply(m *amqp.Message, w goamqp.Writer) error {
 	m.DeliveryTag, m.Data, m.Value = nil, body.Data, body.Value
 	s.setFields(m, &body)
 	removeStale(m, &s.Peer, s.DeliveryDelay > 0)
-	removeMisfits(m, s.MessageID)
+	removeMisfits(m, &s.Peer, s.MessageID)
 	for name, value := range s.ApplicationProperties() {
 		if value == nil {
 			removeApplicationProperty(m, name)

@@ -40,6 +40,11 @@ func (p *Peer) failsOnNullAnnotation() bool { return p.Product == productRabbitM
 // needsBody reports whether the peer ends the link or session of a message without a body section.
 func (p *Peer) needsBody() bool { return p.Product == productRabbitMQ }
 
+// mayReadContentLength reports whether the peer may give a STOMP consumer a body by the property content-length.
+func (p *Peer) mayReadContentLength() bool {
+	return !p.isRabbitMQ() && p.Product != productBrokerJ && p.Product != productServiceBus
+}
+
 // ignoresCC reports whether a detected RabbitMQ does not route by the annotation x-cc.
 func (p *Peer) ignoresCC() bool { return !p.TemporaryQueues } // both came with 4.1
 

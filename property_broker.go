@@ -249,7 +249,7 @@ func (m *Message) history(s *Stamp) history {
 		},
 		size: func() Opt[int] { return m.Body.bytesLen(m.More) },
 	}
-	return t.history(&s.Peer, s.DeliveryDelay > 0) | t.misfits(cmp.Or(m.MessageID, s.MessageID))
+	return t.history(&s.Peer, s.DeliveryDelay > 0) | t.misfits(&s.Peer, cmp.Or(m.MessageID, s.MessageID))
 }
 
 // removeStale removes the stale properties of a message that goes to a peer.

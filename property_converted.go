@@ -28,14 +28,14 @@ func isConversionMark(name string) bool {
 	return name == propertyOpenWireID || name == propertyContentLength
 }
 
-// misfits returns what has changed since the conversion of a message that is sent with this id.
-func (t traces) misfits(id ID) (h history) {
+// misfits returns what has changed since the conversion of a message that is sent to a peer with this id.
+func (t traces) misfits(to *Peer, id ID) (h history) {
 	own := t.property(propertyOpenWireID)
 	fits := id.isTimeBased() || !id.IsZero() && id == openWireID(own)
 	if own.Exists() && !fits {
 		h |= wasRenamed
 	}
-	if t.hasWrongLength() {
+	if t.hasWrongLength(to) {
 		h |= wasRefilled
 	}
 	return h
@@ -50,9 +50,9 @@ func (h history) outdatesConverted(name string) bool {
 // length. An application can have a property of the same name. STOMP's is a decimal string, and comes with
 // another header of the frame: Artemis keeps destination (StompUtils), and ActiveMQ Classic keeps
 // content-length only together with amq-msg-type (LegacyFrameTranslator).
-func (t traces) hasWrongLength() bool {
+func (t traces) hasWrongLength(to *Peer) bool {
 	v := t.property(propertyContentLength)
-	if !v.s.isText() || !t.property("destination").Exists() && !t.property("amq-msg-type").Exists() {
+	if !to.mayReadContentLength() || !v.s.isText() || !t.property("destination").Exists() && !t.property("amq-msg-type").Exists() {
 		return false
 	}
 	length, err := strconv.Atoi(v.s.string())
@@ -60,13 +60,13 @@ func (t traces) hasWrongLength() bool {
 }
 
 // removeMisfits removes the properties of a conversion that do not fit a message that is sent with this id.
-func removeMisfits(m *amqp.Message, id ID) {
+func removeMisfits(m *amqp.Message, to *Peer, id ID) {
 	_, hasID := m.ApplicationProperties[propertyOpenWireID]
 	_, hasLength := m.ApplicationProperties[propertyContentLength]
 	if !hasID && !hasLength {
 		return
 	}
-	h := tracesOf(m).misfits(id)
+	h := tracesOf(m).misfits(to, id)
 	if h == 0 {
 		return
 	}

@@ -117,6 +117,21 @@ func TestContentLengthOfSTOMPStaysOnlyWithItsBody(t *testing.T) {
 	}
 }
 
+func TestContentLengthStaysForBrokersThatDoNotReadIt(t *testing.T) {
+	for peer, stays := range map[Peer]bool{RabbitMQ(): true, BrokerJ(): true, ServiceBus(): true, Artemis(): false, ActiveMQ(): false} {
+		m := amqp.Message{ApplicationProperties: map[string]any{"content-length": "1048576", "destination": "s3://b/k"}, Value: "x"}
+		edited, prepared := m, m
+		Editor{Peer: peer}.SetBody(&edited, Body{Value: "y"})
+		stamp := must(Producer{Peer: peer}.Prepare(&prepared, sentAt()))
+		_, parts, err := View{Message: &m}.Parts()
+		require.NoError(t, err)
+		appended := must(unmarshal(must(Editor{}.Append(nil, stamp, &parts))))
+		for way, got := range map[string]*amqp.Message{"SetBody": &edited, "Prepare": &prepared, "Append": appended} {
+			assert.Equal(t, stays, got.ApplicationProperties["content-length"] != nil, "%s for %s", way, peer.Product)
+		}
+	}
+}
+
 func TestForwardKeepsWhatAConversionAdded(t *testing.T) {
 	m := fromOpenWire()
 	m.Properties.MessageID = qpidID
