@@ -14,14 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// polyglotArtemis also speaks OpenWire and STOMP on its port.
-func polyglotArtemis() broker {
-	b := artemis()
-	b.name = "ART-polyglot"
-	b.configure = func(t testing.TB) *server { return embedded(t, "EmbeddedArtemis", "protocols") }
-	return b
-}
-
 // waysToSendAnew returns each way to send a new message with the properties of a received one.
 func waysToSendAnew(t *testing.T, s *site, v amqpjms.View, to node) map[string]func(amqpjms.Body) {
 	client := s.service(t)

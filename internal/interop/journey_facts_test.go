@@ -27,7 +27,7 @@ type journeyReading struct {
 	name string
 	journeyFacts
 	timestamp, deliveryTime int64
-	arrived                 int64
+	arrived                 int64        // for Qpid JMS, when the test has fetched it
 	view                    amqpjms.View // only in Go
 }
 

@@ -64,6 +64,10 @@ func (v *journeyVisit) wayRoutes(t *testing.T, place journeyPlace) (routes []*jo
 		for _, reader := range journeyReaders() {
 			r := v.route(t, place, string(way), reader)
 			r.way = way
+			if way.usesClient() && place == plainTopic && v.broker.product == brokerJ().product {
+				// A connection warns of a delay only once, so a shared one would hide a way that does not warn.
+				r.sender = v.client.service(t)
+			}
 			routes = append(routes, r)
 		}
 	}
@@ -119,7 +123,7 @@ func (v *journeyVisit) passOn(t *testing.T, way journeyWay, m arrivedTraveler, r
 		refuses, refused = true, errors.Is(err, amqpjms.ErrNotSent) && errors.Is(err, amqpjms.ErrNotAccepted) || errors.Is(err, errJourneyRejected)
 	case atBrokerJ && r.place == plainTopic:
 		tr.mayVanish = mayWait
-		if mustWait && way.usesClient() && !v.service.log.contains("discards delayed messages to a topic") {
+		if mustWait && way.usesClient() && !r.sender.log.contains("discards delayed messages to a topic") {
 			t.Errorf("%v: %s: no warning", r.to.destination, m.name)
 		}
 	}
@@ -148,9 +152,9 @@ func (v *journeyVisit) pass(t *testing.T, way journeyWay, m arrivedTraveler, r *
 	var err error
 	switch way {
 	case byClientForward:
-		return tr, v.service.Forward(ctx, r.to.destination, m.view)
+		return tr, r.sender.Forward(ctx, r.to.destination, m.view)
 	case byPartsAndSend:
-		return v.sendParts(ctx, m, r.to, now)
+		return r.sendParts(ctx, m, now)
 	case byForwarderAppend:
 		encoded, err = f.Append(nil, m.view.Encoded(), now)
 	case byForwarderForward:
@@ -177,7 +181,7 @@ func (v *journeyVisit) pass(t *testing.T, way journeyWay, m arrivedTraveler, r *
 
 // sendParts sends the parts of a message again, with what is left of its delay and time to live. That is a
 // new send, so the message gets a new timestamp and delivery time.
-func (v *journeyVisit) sendParts(ctx context.Context, m arrivedTraveler, to node, now time.Time) (traveler, error) {
+func (r *journeyRoute) sendParts(ctx context.Context, m arrivedTraveler, now time.Time) (traveler, error) {
 	tr := m.traveler
 	stamp, parts, err := m.view.Parts()
 	if err != nil {
@@ -185,8 +189,8 @@ func (v *journeyVisit) sendParts(ctx context.Context, m arrivedTraveler, to node
 	}
 	left := func(ms int64) time.Duration { return time.Duration(max(ms-now.UnixMilli(), 0)) * time.Millisecond }
 	parts.MessageID = stamp.MessageID
-	_, err = v.service.Send(ctx, amqpjms.Producer{
-		Destination: to.destination, Mode: stamp.Header.Mode, Priority: stamp.Header.Priority,
+	_, err = r.sender.Send(ctx, amqpjms.Producer{
+		Destination: r.to.destination, Mode: stamp.Header.Mode, Priority: stamp.Header.Priority,
 		DeliveryDelay: left(stamp.DeliveryTime), TimeToLive: left(stamp.Expiration),
 	}, &parts)
 	tr.timestamp = spanSince(now)

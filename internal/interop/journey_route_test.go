@@ -40,6 +40,7 @@ type journeyRoute struct {
 	way      journeyWay // if messages are passed on
 	to, from node
 	raw      rawSender
+	sender   service // for the ways that use a Client
 	expected map[string]traveler
 	lastSent time.Time
 	readings chan journeyReading // of a Go consumer
@@ -54,7 +55,10 @@ func (v *journeyVisit) route(t *testing.T, place journeyPlace, name string, read
 }
 
 func (v *journeyVisit) routeVia(place journeyPlace, to, from node, reader journeyReader) *journeyRoute {
-	return &journeyRoute{place: place, reader: reader, to: to, from: from, raw: rawSender{site: v.site, to: to}, expected: map[string]traveler{}}
+	return &journeyRoute{
+		place: place, reader: reader, to: to, from: from,
+		raw: rawSender{site: v.site, to: to}, sender: v.service, expected: map[string]traveler{},
+	}
 }
 
 // expect notes a message that has been sent.

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -57,7 +58,7 @@ func (s protocolSocket) readUntil(t *testing.T, end byte) string {
 	return text[:len(text)-1]
 }
 
-// A stompClient speaks as much of STOMP 1.2 as the tests need. It does not escape headers.
+// A stompClient speaks as much of STOMP 1.0 and 1.2 as the tests need. It does not escape headers.
 type stompClient struct{ protocolSocket }
 
 type stompFrame struct {
@@ -68,16 +69,27 @@ type stompFrame struct {
 
 func dialSTOMP(t *testing.T, hostPort string) stompClient {
 	t.Helper()
+	return dialSTOMPVersion(t, hostPort, "1.2")
+}
+
+func dialSTOMPVersion(t *testing.T, hostPort, version string) stompClient {
+	t.Helper()
 	c := stompClient{dialProtocol(t, hostPort)}
-	c.write(t, []byte("CONNECT\naccept-version:1.2\nhost:/\nlogin:guest\npasscode:guest\n\n\x00"))
+	c.frame(t, "CONNECT", "", "accept-version:"+version, "host:/", "login:guest", "passcode:guest")
 	c.next(t, "CONNECTED")
 	return c
 }
 
-// do sends a frame with headers of the form NAME:VALUE, and waits for its receipt.
+// frame sends a frame with headers of the form NAME:VALUE.
+func (c stompClient) frame(t *testing.T, command, body string, headers ...string) {
+	t.Helper()
+	c.write(t, fmt.Appendf(nil, "%s\n%s\n\n%s\x00", command, strings.Join(headers, "\n"), body))
+}
+
+// do sends a frame, and waits for its receipt.
 func (c stompClient) do(t *testing.T, command, body string, headers ...string) {
 	t.Helper()
-	c.write(t, fmt.Appendf(nil, "%s\nreceipt:1\n%s\n\n%s\x00", command, strings.Join(headers, "\n"), body))
+	c.frame(t, command, body, append([]string{"receipt:1"}, headers...)...)
 	c.next(t, "RECEIPT")
 }
 
@@ -86,23 +98,29 @@ func (c stompClient) subscribe(t *testing.T, destination string, headers ...stri
 	c.do(t, "SUBSCRIBE", "", append(headers, "id:"+uuid.NewString(), "destination:"+destination)...)
 }
 
-// next returns the next frame, which must have this command.
+// next returns the next frame, which must have this command and end where its content-length says.
 func (c stompClient) next(t *testing.T, command string) stompFrame {
 	t.Helper()
+	require.NoError(t, c.conn.SetReadDeadline(time.Now().Add(3*patience)))
 	f := stompFrame{headers: map[string]string{}}
 	for f.command == "" {
 		f.command = c.readUntil(t, '\n')
 	}
-	for {
-		name, value, isHeader := strings.Cut(c.readUntil(t, '\n'), ":")
-		if !isHeader {
-			break
+	for line := c.readUntil(t, '\n'); line != ""; line = c.readUntil(t, '\n') {
+		name, value, _ := strings.Cut(line, ":")
+		if _, repeated := f.headers[name]; !repeated { // In STOMP the first one counts.
+			f.headers[name] = value
 		}
-		f.headers[name] = value
 	}
-	length, _ := strconv.Atoi(f.headers["content-length"]) // 0 if it is absent
-	f.body = string(c.read(t, length))
-	f.body += c.readUntil(t, 0)
+	length, counted := f.headers["content-length"]
+	if counted {
+		f.body = string(c.read(t, must(strconv.Atoi(length))))
+	}
+	rest := c.readUntil(t, 0)
+	if counted {
+		assert.Empty(t, rest, "after content-length")
+	}
+	f.body += rest
 	require.Equal(t, command, f.command, "%+v", f)
 	return f
 }
@@ -197,9 +215,9 @@ func (c mqttClient) next(t *testing.T) (payload, properties string) {
 }
 
 // basic091 runs python/basic.py, an AMQP 0-9-1 client, and returns its output.
-func (s protocolSite) basic091(t *testing.T, args ...string) string {
+func (c *client) basic091(t *testing.T, args ...string) string {
 	t.Helper()
-	_, port, err := net.SplitHostPort(s.hostPort)
+	_, port, err := net.SplitHostPort(c.hostPort)
 	require.NoError(t, err)
 	var out strings.Builder
 	cmd := exec.Command(pika(t), append([]string{filepath.Join("python", "basic.py"), port}, args...)...)

@@ -41,9 +41,16 @@ func TestProtocols(t *testing.T) {
 	}
 }
 
-func protocolArtemis(t *testing.T) protocolSite {
+// polyglotArtemis also speaks OpenWire, STOMP and MQTT on its port.
+func polyglotArtemis() broker {
 	b := artemis()
+	b.name = "ART-polyglot"
 	b.configure = func(t testing.TB) *server { return embedded(t, "EmbeddedArtemis", "protocols") }
+	return b
+}
+
+func protocolArtemis(t *testing.T) protocolSite {
+	b := polyglotArtemis()
 	at := b.own(t).hostPort
 	return protocolSite{client: b.dial(t, at), stomp: at, mqtt: at, openWire: at}
 }
