@@ -1,6 +1,8 @@
 package refqueue
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/amqpjms/amqpjms"
@@ -18,8 +20,19 @@ type Consumer struct {
 
 // A Delivery is a message to send to a consumer.
 type Delivery struct {
+	ID      uint64 // of its Record
 	Encoded []byte
 	Ref     amqpjms.Ref // to settle it; zero for a browser or a pre-settled link
+}
+
+// WithBody returns the bytes to send for a message of which the queue has only the [Head]. stored is
+// the whole message as it arrived.
+func (d Delivery) WithBody(stored []byte) ([]byte, error) {
+	var head, whole amqpjms.RawMessage
+	if err := cmp.Or(head.Parse(d.Encoded), whole.Parse(stored)); err != nil {
+		return nil, err
+	}
+	return slices.Concat(d.Encoded[:len(d.Encoded)-len(head.Body)], whole.Body), nil
 }
 
 // Attach adds a consumer for a link as [amqpjms.ParseAttach] reads it. A malformed selector is an
@@ -59,7 +72,8 @@ func (q *Queue) open(c *Consumer, link amqpjms.Link) *Consumer {
 	return c
 }
 
-// Next returns the consumer's next message, and false if there is none for it now.
+// Next returns the consumer's next message, and false if there is none for it now. For a pre-settled
+// link it reports the event Consumed before it returns, so read the body before you write that event.
 func (c *Consumer) Next(now time.Time) (Delivery, bool) {
 	if c.closed {
 		return Delivery{}, false
@@ -75,10 +89,10 @@ func (c *Consumer) Next(now time.Time) (Delivery, bool) {
 	encoded := c.q.outgoing(e.message, now)
 	e.acquired = true
 	if c.preSettled {
-		c.q.consume(e.message)
-		return Delivery{Encoded: encoded}, true
+		c.q.consume(e.message, Consumed)
+		return Delivery{ID: e.id, Encoded: encoded}, true
 	}
-	return Delivery{Encoded: encoded, Ref: ref}, true
+	return Delivery{ID: e.id, Encoded: encoded, Ref: ref}, true
 }
 
 // browse returns a copy of the next waiting message, whoever owns its group.
@@ -86,7 +100,7 @@ func (c *Consumer) browse(now time.Time) (Delivery, bool) {
 	for _, e := range c.q.groups.MessagesAfter(c.browsed.ref, c.browsed) {
 		c.browsed = e
 		if c.selects == nil || c.selects(e) {
-			return Delivery{Encoded: c.q.outgoing(e.message, now)}, true
+			return Delivery{ID: e.id, Encoded: c.q.outgoing(e.message, now)}, true
 		}
 	}
 	return Delivery{}, false
@@ -101,7 +115,7 @@ func (c *Consumer) Settle(ref amqpjms.Ref, outcome amqpjms.Outcome) bool {
 	}
 	switch outcome {
 	case amqpjms.Accepted:
-		q.consume(m)
+		q.consume(m, Consumed)
 	case amqpjms.Rejected:
 		q.reject(m)
 	case amqpjms.Released:
@@ -134,7 +148,7 @@ func (c *Consumer) Close() {
 	}
 	for _, e := range c.member.Held() {
 		if !e.pending { // otherwise its transaction decides
-			c.q.fail(e.message) // calls countFailure, up to a limit of deliveries
+			c.q.fail(e.message)
 		}
 	}
 	c.member.Close()
@@ -166,7 +180,7 @@ func (t *Transaction) Accept(c *Consumer, ref amqpjms.Ref) bool {
 // Commit removes the accepted messages from their queues.
 func (t *Transaction) Commit() {
 	for _, a := range t.accepted {
-		a.q.consume(a.m)
+		a.q.consume(a.m, Consumed)
 	}
 	t.accepted = nil
 }

@@ -1,9 +1,12 @@
 // Package refqueue is a broker's queue, for the author of a broker or plugin to copy. It uses only
-// the public API of amqpjms, keeps messages as bytes in memory, and never decodes a body.
+// the public API of amqpjms, keeps messages as bytes, and never decodes a body.
 //
 // The caller owns the sockets, the credit and the clock, and makes all calls under one lock. After
 // each change, and at the time that [Queue.Advance] returns, it calls [Consumer.Next] for the
 // consumers that have credit.
+//
+// The caller also owns the storage, so the queue does no I/O. A broker with a store calls [Queue.Add]
+// for each new message, and after a restart for each stored one. [Options.Report] says what to write.
 package refqueue
 
 import (
@@ -33,8 +36,54 @@ type Options struct {
 	DeliveryLimit int32
 
 	// DeadLetter, if not nil, gets the messages that are rejected. They keep their original ttl
-	// and delay, which an [amqpjms.Change] can remove.
+	// and delay, which an [amqpjms.Change] can remove. A broker with a store moves the message at
+	// the event Rejected instead, which has its id.
 	DeadLetter func(encoded []byte)
+
+	// Report, if not nil, gets the events of each message. It must not call this queue.
+	Report func(id uint64, e Event)
+}
+
+// An Event is a change that a store must know of. Every event but Failed is the last of its message,
+// even if a consumer still holds the message and settles it later.
+type Event uint8
+
+const (
+	Failed   Event = iota // a delivery has failed: add 1 to Record.Failures
+	Consumed              // accepted, committed, or given to a pre-settled link
+	Rejected              // by a consumer, or at the delivery limit
+	Expired
+	Replaced // by a message with the same last value
+)
+
+// A Record is what a broker stores of a message.
+type Record struct {
+	ID uint64 // the broker's own; the queue only hands it back
+
+	// Encoded is the message as it arrived, or only its [Head] if the body stays in the store. A copy
+	// of the bytes before the body works too, except for selectors on JMS_AMQP_TYPED_ENCODING.
+	Encoded []byte
+
+	Arrived  time.Time // a ttl or a relative delay counts from it, so a restart must not change it
+	Failures uint32    // the deliveries that have failed in this queue
+	Acquired bool      // a consumer may have had it; set this for every message after a restart
+}
+
+// Head returns all that a queue needs of a message, as a copy that does not keep the body in memory.
+// [Delivery.WithBody] makes the message whole again.
+func Head(encoded []byte) ([]byte, error) {
+	var raw amqpjms.RawMessage
+	if err := raw.Parse(encoded); err != nil {
+		return nil, err
+	}
+	// An empty body stands in for the real one, as a selector can ask whether that is an AMQP object.
+	const emptyData, emptyList = "\x00\x53\x75\xa0\x00", "\x00\x53\x77\x45"
+	body := emptyData
+	view := amqpjms.Consumer{}.ViewRaw(&raw, time.Time{})
+	if view.Property("JMS_AMQP_TYPED_ENCODING").Exists() {
+		body = emptyList
+	}
+	return slices.Concat(encoded[:len(encoded)-len(raw.Body)], []byte(body)), nil
 }
 
 // A Queue holds messages until they are consumed, replaced or expired.
@@ -56,13 +105,14 @@ type message struct {
 	place     uint64 // by priority in the top four bits, then by arrival
 	acquired  bool   // a consumer has had it
 	pending   bool   // accepted in an open transaction
+	ended     bool   // its last event is reported, though a consumer may still hold it
 	timer     int32  // index in Queue.timers, or -1
 	wake      int64  // when its timer ends
+	id        uint64
 	arrived   int64
 	expires   int64
 	encoded   []byte
 	ref       amqpjms.Ref // zero while it is delayed
-	group     amqpjms.GroupKey
 	lastValue amqpjms.GroupKey
 }
 
@@ -89,59 +139,71 @@ func New(o Options) *Queue {
 // SetDeliveryLimit changes [Options.DeliveryLimit] for the deliveries that fail from now on.
 func (q *Queue) SetDeliveryLimit(n int32) { q.options.DeliveryLimit = n }
 
-// Publish adds a message that arrives now, and keeps encoded. After an error the queue is
-// unchanged, and the broker rejects the message.
+// Publish is Add for a message that arrives now, in a broker without a store.
 func (q *Queue) Publish(encoded []byte, now time.Time) error {
-	m := &message{encoded: encoded, arrived: now.UnixMilli(), expires: never, timer: -1}
-	var delay amqpjms.DelayRequest
-	if err := q.read(m, &delay, now); err != nil {
+	return q.Add(Record{Encoded: encoded, Arrived: now})
+}
+
+// Add adds a new or a recovered message, and keeps r.Encoded. Add the oldest message first. After an
+// error the queue is unchanged, and the broker rejects the message.
+func (q *Queue) Add(r Record) error {
+	a, err := q.read(r.Encoded, r.Arrived)
+	if err != nil {
 		return err
 	}
 	q.arrivals++
-	m.place = q.arrivals // a delayed message keeps the place of its arrival
+	m := &message{
+		place: q.arrivals, // a delayed message keeps the place of its arrival
+		id:    r.ID, encoded: r.Encoded, arrived: r.Arrived.UnixMilli(), acquired: r.Acquired,
+		expires: a.expires, lastValue: a.lastValue, timer: -1,
+	}
 	if q.options.Priorities {
 		m.place |= uint64(9-q.raw.Header.JMSPriority()) << 60
+	}
+	if r.Failures > 0 {
+		q.countFailures(m, r.Failures)
 	}
 
 	if !m.lastValue.IsZero() { // on arrival, or a delayed message would replace a newer one
 		if old := q.latest[m.lastValue]; old != nil {
-			q.remove(old)
+			q.remove(old, Replaced)
 		}
 		q.latest[m.lastValue] = m
 	}
-	if delay.Due(now) {
-		q.admit(m)
+	if a.delay.Due(r.Arrived) { // otherwise Advance admits it, even if it is due by now
+		q.admit(m, a.group)
 	} else {
-		q.timers.start(m, min(delay.Time, m.expires))
+		q.timers.start(m, min(a.delay.Time, m.expires))
 	}
 	return nil
 }
 
-// Check returns the error that Publish would, for a message whose transaction is still open.
+// Check returns the error that Add would, for a message that is not yet stored or committed.
 func (q *Queue) Check(encoded []byte, now time.Time) error {
-	return q.read(&message{encoded: encoded}, new(amqpjms.DelayRequest), now)
+	_, err := q.read(encoded, now)
+	return err
 }
 
-// read parses a message that arrives now, and sets its expiration, its keys and its delay.
-func (q *Queue) read(m *message, delay *amqpjms.DelayRequest, now time.Time) error {
-	if err := q.raw.Parse(m.encoded); err != nil {
-		return err
+// An arrival holds what the queue reads from a message when it is added.
+type arrival struct {
+	expires          int64
+	delay            amqpjms.DelayRequest
+	group, lastValue amqpjms.GroupKey
+}
+
+// read parses a message that has arrived at a time.
+func (q *Queue) read(encoded []byte, arrived time.Time) (arrival, error) {
+	if err := q.raw.Parse(encoded); err != nil {
+		return arrival{}, err
 	}
-	expires, err := amqpjms.Consumer{}.ViewRaw(&q.raw, now).Expiration() // only on arrival, or a ttl would start again
-	if err != nil {
-		return err
+	expires, errExpires := amqpjms.Consumer{}.ViewRaw(&q.raw, arrived).Expiration()
+	if expires == 0 || q.options.KeepsExpired {
+		expires = never
 	}
-	if expires != 0 && !q.options.KeepsExpired {
-		m.expires = expires
-	}
-	if *delay, err = q.raw.DelayRequest(now); err != nil {
-		return err
-	}
-	if m.group, err = q.groups.Key(&q.raw, q.options.Groups.Header); err != nil {
-		return err
-	}
-	m.lastValue, err = q.raw.GroupKey(q.options.LastValueKey)
-	return err
+	delay, errDelay := q.raw.DelayRequest(arrived)
+	group, errGroup := q.groups.Key(&q.raw, q.options.Groups.Header)
+	lastValue, errLastValue := q.raw.GroupKey(q.options.LastValueKey)
+	return arrival{expires, delay, group, lastValue}, cmp.Or(errExpires, errDelay, errGroup, errLastValue)
 }
 
 // Messages returns copies of the delayed, waiting and held messages, in the order of the queue.
@@ -177,25 +239,28 @@ func (q *Queue) Advance(now time.Time) (next time.Time) {
 		case m.wake > now.UnixMilli():
 			return time.UnixMilli(m.wake)
 		case m.wake == m.expires:
-			q.remove(m)
+			q.remove(m, Expired)
 		default:
 			q.timers.stop(m)
-			q.admit(m)
+			group, _ := q.groups.Key(q.parse(m), q.options.Groups.Header) // Add has checked it
+			q.admit(m, group)
 		}
 	}
 	return time.Time{}
 }
 
 // admit lets consumers have a message.
-func (q *Queue) admit(m *message) {
-	m.ref, _ = q.groups.Add(entry{m.place, m}, m.group)
+func (q *Queue) admit(m *message, group amqpjms.GroupKey) {
+	m.ref, _ = q.groups.Add(entry{m.place, m}, group)
 	if m.expires != never {
 		q.timers.start(m, m.expires)
 	}
 }
 
 // remove takes a message out of the queue for good. A consumer that holds it can still settle it.
-func (q *Queue) remove(m *message) {
+func (q *Queue) remove(m *message, why Event) {
+	q.report(m, why)
+	m.ended = true
 	q.groups.Remove(m.ref)
 	q.timers.stop(m)
 	if q.latest[m.lastValue] == m {
@@ -203,35 +268,46 @@ func (q *Queue) remove(m *message) {
 	}
 }
 
+// report passes an event on, unless the message has expired or was replaced while it was held.
+func (q *Queue) report(m *message, e Event) {
+	if q.options.Report != nil && !m.ended {
+		q.options.Report(m.id, e)
+	}
+}
+
 // consume ends the last delivery of a held message.
-func (q *Queue) consume(m *message) {
+func (q *Queue) consume(m *message, why Event) {
 	q.groups.Settle(m.ref)
-	q.remove(m)
+	q.remove(m, why)
 }
 
 // reject ends the last delivery of a held message, and makes it a dead letter.
 func (q *Queue) reject(m *message) {
-	q.consume(m)
+	q.consume(m, Rejected)
 	if q.options.DeadLetter != nil {
 		q.options.DeadLetter(q.outgoing(m, time.UnixMilli(m.arrived)))
 	}
 }
 
-// fail notes that the delivery of a held message has failed. At the delivery limit it rejects the
-// message, and returning that then does nothing.
+// fail counts a failed delivery of a held message. Call it before the message returns. At the delivery
+// limit it rejects the message, and returning that then does nothing.
 func (q *Queue) fail(m *message) {
 	if limit := q.options.DeliveryLimit; limit > 0 && q.parse(m).Header.JMSXDeliveryCount() >= limit {
 		q.reject(m)
-	} else {
-		q.countFailure(m)
+		return
 	}
+	q.countFailures(m, 1)
+	q.groups.Recheck(m.ref) // selectors can read JMSXDeliveryCount
+	q.report(m, Failed)
 }
 
-// countFailure counts a failed delivery of a held message. Call it before the message returns.
-func (q *Queue) countFailure(m *message) {
+// countFailures adds n failed deliveries, at least one, to the header of a message.
+func (q *Queue) countFailures(m *message, n uint32) {
 	raw := q.parse(m)
-	m.encoded = withHeader(raw, raw.Header.CountDelivery(q.options.NodeDefault))
-	q.groups.Recheck(m.ref) // selectors can read JMSXDeliveryCount
+	header := raw.Header
+	had := header.DeliveryCount.Or(0)
+	header.DeliveryCount = amqpjms.Some(had + min(n-1, math.MaxUint32-had))
+	m.encoded = withHeader(raw, header.CountDelivery(q.options.NodeDefault))
 }
 
 // outgoing returns a message as it is sent now: with an explicit durable, and the ttl that is left.
@@ -246,7 +322,7 @@ func (q *Queue) outgoing(m *message, now time.Time) []byte {
 
 // parse returns the sections of a message. They are valid until the next call.
 func (q *Queue) parse(m *message) *amqpjms.RawMessage {
-	_ = q.raw.Parse(m.encoded) // Publish has checked it
+	_ = q.raw.Parse(m.encoded) // Add has checked it
 	return &q.raw
 }
 
