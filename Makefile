@@ -3,6 +3,7 @@
 # bench  prints a table of the benchmarks, beside go-amqp; some 5 minutes.
 #        BENCH=IDs/ParseID selects benchmarks, as go test -bench does
 #
+# test-store   vets and tests the store on bbolt, which is a module of its own
 # race         runs the tests with the race detector
 # test-long    runs property tests at full size, builds for other platforms, and gives each fuzz
 #              target FUZZ inputs
@@ -17,6 +18,7 @@
 # bench-client  compares the Client with plain go-amqp and Qpid JMS, on Artemis; some 5 minutes
 #               Both print the tables of docs/performance.md. ROWS='1 MiB' selects rows, ROUNDS=3 sets
 #               the number of rounds, and SCALE=0.1 shortens each measurement and warm-up
+# bench-store   recovers up to a million stored messages; it needs 3 GB of disk
 # bench-window  compares the Client's rate with that of the last release
 #
 # interop           runs live tests with ActiveMQ Classic, Broker-J, Artemis, RabbitMQ 4.2 and a JMS application
@@ -40,7 +42,7 @@ FIRST  ?= 1
 # -race needs a supported platform, cgo and a C compiler.
 race = $(shell $(GO) list -race unsafe >/dev/null 2>&1 && set -- $$($(GO) env CC) && command -v "$$1" >/dev/null && echo -race)
 
-.PHONY: demo test race test-long simulate staticcheck compatible format vet build unit fuzz lint bench bench-peers bench-client bench-window jvm broker ask interop-java interop interop-rabbitmq interop-clusters interop-ledger interop-workers
+.PHONY: demo test test-store bench-store race test-long simulate staticcheck compatible format vet build unit fuzz lint bench bench-peers bench-client bench-window jvm broker ask interop-java interop interop-rabbitmq interop-clusters interop-ledger interop-workers
 
 demo:
 	@$(GO) run ./internal/cmd/jmswire demo
@@ -49,6 +51,13 @@ test: format vet unit
 
 test-long: build fuzz
 	AMQPJMS_LONG=1 $(GO) test $(race) -timeout 60m ./...
+	AMQPJMS_LONG=1 $(GO) test -C $(store) $(race) -timeout 60m .
+
+store = internal/boltqueue
+
+test-store:
+	$(GO) vet -C $(store) .
+	$(GO) test -C $(store) -vet off $(race) .
 
 format:
 	@files=$$(gofmt -l .) && test -z "$$files" || { echo "needs gofmt: $$files"; exit 1; }
@@ -106,6 +115,9 @@ bench-peers: jvm
 
 bench-client:
 	@$(GO) test -tags interop -run '^$$' -bench '^BenchmarkClient(Tx)?$$' -benchtime 1x ./internal/interop
+
+bench-store:
+	@$(GO) test -C $(store) -run '^$$' -bench '^BenchmarkRecover$$' -benchtime 5x .
 
 bench-window:
 	@GO=$(GO) internal/bench/window/run

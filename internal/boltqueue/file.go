@@ -1,0 +1,234 @@
+package boltqueue
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"runtime/debug"
+	"time"
+
+	"github.com/amqpjms/amqpjms/internal/refqueue"
+	bolt "go.etcd.io/bbolt"
+)
+
+// The file has one bucket at its top, which names the format. In it, each queue has a bucket whose name is a slash and
+// the queue's name, and whose sequence is the last id. That bucket has two more, with a record for each message:
+//
+//   - heads has the head and the failures. A restart reads only these.
+//   - messages has the whole message as it arrived, and never changes.
+//
+// A record's key is the id, in 8 bytes. Its value has the time of arrival in milliseconds since 1970 (8 bytes), the
+// failures (4 bytes), the encoded bytes, and a CRC-32 of the key and all that (4 bytes). Numbers are big-endian.
+const (
+	formatBucket   = "boltqueue 1"
+	headsBucket    = "heads"
+	messagesBucket = "messages"
+	queuePrefix    = "/" // bbolt takes no empty name
+
+	keySize, fieldsSize, sumSize = 8, 12, 4
+)
+
+// A file is the database of a Store.
+type file struct {
+	db   *bolt.DB
+	path string
+}
+
+// A change is one step of a batch.
+type change struct {
+	action action
+	queue  string
+	record refqueue.Record // only a put needs more than the id
+}
+
+type action uint8
+
+const (
+	putMessage action = iota
+	putHead
+	countFailure
+	deleteMessage // with its head
+	dropQueue
+)
+
+func openFile(path string, o *bolt.Options) (file, error) {
+	f := file{path: path}
+	err := guarded(func() (err error) {
+		f.db, err = bolt.Open(path, 0o600, cmp.Or(o, &bolt.Options{Timeout: time.Second, FreelistType: bolt.FreelistMapType}))
+		return err
+	})
+	return f, err
+}
+
+func (f file) close() error { return f.db.Close() }
+
+// guarded calls f, and turns a panic into an error. bbolt panics on a damaged page. It also maps the file into
+// memory, so a read that the disk fails is a fault.
+func guarded(f func() error) (err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("the file is damaged or cannot be read: %v", p)
+		}
+	}()
+	return f()
+}
+
+func (f file) view(read func(*bolt.Tx) error) error {
+	return guarded(func() error { return f.db.View(read) })
+}
+
+// queues returns the last id of each queue.
+func (f file) queues() (map[string]uint64, error) {
+	lastIDs := map[string]uint64{}
+	return lastIDs, f.view(func(tx *bolt.Tx) error {
+		return tx.ForEach(func(format []byte, queues *bolt.Bucket) error {
+			if string(format) != formatBucket {
+				return fmt.Errorf("unknown format %q, want %q", format, formatBucket)
+			}
+			return queues.ForEachBucket(func(name []byte) error {
+				lastIDs[string(name[len(queuePrefix):])] = queues.Bucket(name).Sequence()
+				return nil
+			})
+		})
+	})
+}
+
+// heads calls each with every head of a queue, oldest first, or with its id and what is wrong with it.
+func (f file) heads(queue string, each func(refqueue.Record, error)) error {
+	return f.view(func(tx *bolt.Tx) error {
+		heads, err := records(tx, queue, headsBucket)
+		if err != nil {
+			return err
+		}
+		return heads.ForEach(func(key, value []byte) error {
+			each(decode(key, value))
+			return nil
+		})
+	})
+}
+
+// message reads a whole message.
+func (f file) message(queue string, id uint64) (r refqueue.Record, err error) {
+	err = f.view(func(tx *bolt.Tx) error {
+		messages, err := records(tx, queue, messagesBucket)
+		if err == nil {
+			r, err = decode(keyOf(id), messages.Get(keyOf(id)))
+		}
+		return err
+	})
+	return r, err
+}
+
+// records returns one of the two buckets of a queue.
+func records(tx *bolt.Tx, queue, kind string) (*bolt.Bucket, error) {
+	b := tx.Cursor().Bucket()
+	for _, name := range [...]string{formatBucket, queuePrefix + queue, kind} {
+		b = b.Bucket([]byte(name))
+		if b == nil {
+			return nil, fmt.Errorf("the bucket %q is missing", name)
+		}
+	}
+	return b, nil
+}
+
+// write writes a batch, and returns once it is on disk.
+func (f file) write(changes []change) error {
+	if len(changes) == 0 {
+		return nil
+	}
+	return guarded(func() error {
+		return f.db.Update(func(tx *bolt.Tx) error {
+			queues, err := tx.CreateBucketIfNotExists([]byte(formatBucket))
+			if err != nil {
+				return err
+			}
+			for _, c := range changes {
+				if err := c.apply(queues); err != nil {
+					return fmt.Errorf("queue %q, message %d: %w", c.queue, c.record.ID, err)
+				}
+			}
+			return nil
+		})
+	})
+}
+
+// apply makes the change in the bucket of all queues.
+func (c change) apply(queues *bolt.Bucket) error {
+	name, key := []byte(queuePrefix+c.queue), keyOf(c.record.ID)
+	queue, err := queues.CreateBucketIfNotExists(name)
+	if err != nil {
+		return err
+	}
+	heads, errHeads := queue.CreateBucketIfNotExists([]byte(headsBucket))
+	messages, errMessages := queue.CreateBucketIfNotExists([]byte(messagesBucket))
+	if err := cmp.Or(errHeads, errMessages); err != nil {
+		return err
+	}
+	heads.FillPercent, messages.FillPercent = 1, 1 // new keys come only at the end
+
+	switch c.action {
+	case putMessage:
+		return errors.Join(messages.Put(key, encode(c.record)), queue.SetSequence(c.record.ID))
+	case putHead:
+		return heads.Put(key, encode(c.record))
+	case countFailure:
+		head, err := decode(key, heads.Get(key))
+		if err != nil {
+			return nil // the next Open names the damaged record, which must not fail the batch
+		}
+		head.Failures = max(head.Failures, head.Failures+1)
+		return heads.Put(key, encode(head))
+	case deleteMessage:
+		return errors.Join(heads.Delete(key), messages.Delete(key))
+	}
+	return queues.DeleteBucket(name)
+}
+
+// checkFits returns an error for a message or a name that bbolt would refuse, and with it the whole batch.
+func checkFits(queue string, encoded []byte) error {
+	switch {
+	case len(queuePrefix+queue) > bolt.MaxKeySize:
+		return fmt.Errorf("boltqueue: queue name of %d bytes, want at most %d", len(queue), bolt.MaxKeySize-len(queuePrefix))
+	case len(encoded) > maxMessageSize:
+		return fmt.Errorf("boltqueue: message of %d bytes, want at most %d", len(encoded), maxMessageSize)
+	}
+	return nil
+}
+
+const maxMessageSize = 128 << 20 // bbolt keeps up to four records in a page, which must stay below 2 GiB
+
+func keyOf(id uint64) []byte { return binary.BigEndian.AppendUint64(nil, id) }
+
+func checksum(key, value []byte) uint32 {
+	return crc32.Update(crc32.ChecksumIEEE(key), crc32.IEEETable, value)
+}
+
+func encode(r refqueue.Record) []byte {
+	value := make([]byte, 0, fieldsSize+len(r.Encoded)+sumSize)
+	value = binary.BigEndian.AppendUint64(value, uint64(r.Arrived.UnixMilli()))
+	value = binary.BigEndian.AppendUint32(value, r.Failures)
+	value = append(value, r.Encoded...)
+	return binary.BigEndian.AppendUint32(value, checksum(keyOf(r.ID), value))
+}
+
+// decode returns a copy of a record, as bbolt's bytes last only for a transaction. After an error, the record has its id.
+func decode(key, value []byte) (refqueue.Record, error) {
+	if len(key) != keySize {
+		return refqueue.Record{}, fmt.Errorf("the record is damaged: key of %d bytes, want %d", len(key), keySize)
+	}
+	r, end := refqueue.Record{ID: binary.BigEndian.Uint64(key)}, len(value)-sumSize
+	switch {
+	case value == nil:
+		return r, errors.New("the record is missing")
+	case end < fieldsSize || checksum(key, value[:end]) != binary.BigEndian.Uint32(value[end:]):
+		return r, errors.New("the record is damaged: wrong checksum")
+	}
+	r.Arrived = time.UnixMilli(int64(binary.BigEndian.Uint64(value)))
+	r.Failures = binary.BigEndian.Uint32(value[8:])
+	r.Encoded = bytes.Clone(value[fieldsSize:end])
+	return r, nil
+}

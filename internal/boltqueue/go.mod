@@ -1,0 +1,10 @@
+module github.com/amqpjms/amqpjms/internal/boltqueue
+
+go 1.25.0
+
+require (
+	github.com/stretchr/testify v1.11.1
+	go.etcd.io/bbolt v1.5.0
+)
+
+require golang.org/x/sys v0.45.0 // indirect

@@ -1,0 +1,371 @@
+package boltqueue
+
+import (
+	"bytes"
+	"encoding/hex"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	bolt "go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func now() time.Time { return time.UnixMilli(1_800_000_000_000) }
+
+// message returns a message whose body is a text, and whose property "name" is the text's first word in capitals.
+func message(text string, durable bool) []byte {
+	name, _, _ := strings.Cut(strings.ToUpper(text), " ")
+	m := amqp.Message{Header: &amqp.MessageHeader{Durable: durable}, ApplicationProperties: map[string]any{"name": name}, Value: text}
+	return must(m.MarshalBinary())
+}
+
+// A rig is a Store whose queues have the dead-letter queue "dead", and are temporary if their name says so.
+type rig struct {
+	*Store
+	t       *testing.T
+	path    string
+	bolt    *bolt.Options
+	damaged []string
+	refs    map[string]amqpjms.Ref // by text
+}
+
+func newRig(t *testing.T, texts ...string) *rig {
+	g := &rig{t: t, path: filepath.Join(t.TempDir(), "queues.db"), refs: map[string]amqpjms.Ref{}}
+	g.open()
+	t.Cleanup(func() { _ = g.Close() })
+	g.send("q", texts...)
+	return g
+}
+
+func (g *rig) open() {
+	g.damaged = nil
+	g.Store = must(Open(g.path, Config{
+		Options: func(name string) Options { return Options{DeadLetters: "dead", Temporary: name == "temporary"} },
+		Damaged: func(e *DamageError) { g.damaged = append(g.damaged, e.Error()) },
+		Bolt:    g.bolt,
+	}))
+}
+
+// crash closes the file without a last batch, lets a function change it, and opens it again.
+func (g *rig) crash(change func(file []byte) []byte) {
+	require.NoError(g.t, g.file.close())
+	require.NoError(g.t, os.WriteFile(g.path, change(must(os.ReadFile(g.path))), 0o600))
+	g.open()
+}
+
+func (g *rig) restart() {
+	require.NoError(g.t, g.Close())
+	g.open()
+}
+
+func (g *rig) send(queue string, texts ...string) {
+	for _, text := range texts {
+		require.NoError(g.t, g.Queue(queue).Send(message(text, true), now()))
+	}
+}
+
+// gets checks the texts that a new link gets, and returns its consumer.
+func (g *rig) gets(queue string, link amqpjms.Link, want ...string) *Consumer {
+	g.t.Helper()
+	c := must(g.Queue(queue).Attach(link))
+	var got []string
+	for d, ok := c.Next(now()); ok; d, ok = c.Next(now()) {
+		var m amqp.Message
+		require.NoError(g.t, m.UnmarshalBinary(d.Encoded))
+		got = append(got, m.Value.(string))
+		g.refs[m.Value.(string)] = d.Ref
+	}
+	require.Equal(g.t, want, got)
+	return c
+}
+
+func (g *rig) has(queue string, want ...string) {
+	g.t.Helper()
+	g.gets(queue, amqpjms.Link{Distribution: "copy"}, want...)
+}
+
+func (g *rig) reads() int { return g.file.db.Stats().TxN }
+
+func replacing(old, damaged string) func([]byte) []byte {
+	return func(file []byte) []byte { return bytes.ReplaceAll(file, []byte(old), []byte(damaged)) }
+}
+
+func TestOnlyDurableMessagesOfLastingQueuesSurvive(t *testing.T) {
+	g := newRig(t, "a")
+	require.NoError(t, g.Queue("q").Send(message("b", false), now()))
+	g.send("q", "c")
+	g.send("temporary", "d")
+	g.send("", "e")
+	g.has("q", "a", "b", "c")
+	g.has("temporary", "d")
+	g.crash(bytes.Clone)
+	require.Equal(t, []string{"", "q"}, g.Names())
+	g.has("q", "a", "c")
+	g.has("", "e")
+}
+
+func TestOutcomesLastFromTheNextBatch(t *testing.T) {
+	g := newRig(t, "a", "b", "c")
+	settle := func() {
+		c := g.gets("q", amqpjms.Link{}, "a", "b", "c")
+		c.Settle(g.refs["a"], amqpjms.Accepted)
+		c.Settle(g.refs["b"], amqpjms.Rejected)
+	}
+	settle()
+	g.crash(bytes.Clone)
+	g.has("dead")
+	settle()
+	require.NoError(t, g.Flush())
+	g.crash(bytes.Clone)
+	g.has("q", "c")
+	g.has("dead", "b")
+}
+
+func TestReadyNamesTheQueuesWithNewMessages(t *testing.T) {
+	g := newRig(t)
+	var ready []string
+	g.config.Ready = func(q *Queue) {
+		ready = append(ready, q.Name())
+		g.has(q.Name(), "a")
+	}
+	g.send("q", "a")
+	g.gets("q", amqpjms.Link{}, "a").Settle(g.refs["a"], amqpjms.Rejected)
+	require.NoError(t, g.Flush())
+	require.NoError(t, g.Flush())
+	require.Equal(t, []string{"q", "dead"}, ready)
+}
+
+func TestMessageThatCannotBeTakenHarmsNoOther(t *testing.T) {
+	g := newRig(t, "a")
+	require.ErrorAs(t, g.Queue("q").Send([]byte("\x00\x53\x70\xc0\x05"), now()), new(*amqpjms.WireError))
+	require.ErrorContains(t, g.Queue("q").Send(make([]byte, maxMessageSize+1), now()), "message of 134217729 bytes")
+	require.ErrorContains(t, g.Queue(strings.Repeat("n", bolt.MaxKeySize)).Send(message("b", true), now()), "queue name of 32768 bytes")
+	g.send("q", "c")
+	g.restart()
+	g.has("q", "a", "c")
+}
+
+func TestDeletedQueueLeavesItsNameFree(t *testing.T) {
+	g := newRig(t, "a")
+	old, tx := g.Queue("q"), g.Begin()
+	c := g.gets("q", amqpjms.Link{}, "a")
+	require.True(t, tx.Accept(c, g.refs["a"]))
+	require.NoError(t, tx.Send(old, message("b", true), now()))
+	old.Delete()
+	g.send("q", "c") // with the id that a had
+	require.NoError(t, tx.Commit())
+	require.ErrorContains(t, old.Send(message("d", true), now()), `queue "q" is deleted`)
+	g.restart()
+	g.has("q", "c")
+
+	g.Queue("q").Delete()
+	g.restart()
+	require.Empty(t, g.Names())
+}
+
+func TestFailedWriteLosesNoAcceptedMessage(t *testing.T) {
+	g := newRig(t, "a", "b")
+	g.bolt = &bolt.Options{MaxSize: 1 << 20}
+	g.restart()
+	c, tx := g.gets("q", amqpjms.Link{Selector: "name = 'A'"}, "a"), g.Begin()
+	tx.Accept(c, g.refs["a"])
+	require.NoError(t, tx.Send(g.Queue("q"), message("large "+strings.Repeat("x", 2<<20), true), now()))
+	err := tx.Commit()
+	require.ErrorIs(t, err, ErrStopped)
+	require.ErrorIs(t, err, bolterrors.ErrMaxSizeReached)
+	require.ErrorContains(t, err, g.path)
+
+	require.ErrorIs(t, g.Queue("q").Send(message("c", true), now()), ErrStopped)
+	_, err = g.Queue("q").Attach(amqpjms.Link{})
+	require.ErrorIs(t, err, ErrStopped)
+	require.ErrorIs(t, g.Close(), ErrStopped)
+	g.open()
+	g.has("q", "a", "b")
+}
+
+func TestClosedStoreTakesNothing(t *testing.T) {
+	g := newRig(t, "a")
+	c, tx := must(g.Queue("q").Attach(amqpjms.Link{})), g.Begin()
+	require.NoError(t, tx.Send(g.Queue("q"), message("b", true), now()))
+	require.NoError(t, g.Close())
+	require.ErrorIs(t, tx.Commit(), ErrStopped)
+	_, ok := c.Next(now())
+	require.False(t, ok)
+	require.Empty(t, g.damaged)
+}
+
+func TestDamagedHeadIsNamedAndCostsNoOther(t *testing.T) {
+	g := newRig(t, "first", "second", "third")
+	g.crash(replacing("SECOND", "SECOMD"))
+	require.Equal(t, []string{`boltqueue: queue "q", message 2: the record is damaged: wrong checksum`}, g.damaged)
+	g.send("q", "fourth")
+	g.has("q", "first", "third", "fourth")
+
+	g.Queue("q").Discard(2)
+	g.restart()
+	require.Empty(t, g.damaged)
+	g.has("q", "first", "third", "fourth")
+}
+
+func TestUnreadableBodyIsNamedAndStaysInTheFile(t *testing.T) {
+	for _, link := range []amqpjms.Link{{}, {PreSettled: true}, {Distribution: "copy"}} {
+		g := newRig(t, "first", "second", "third")
+		g.crash(replacing("second", "secomd"))
+		require.Empty(t, g.damaged, "a restart reads no body")
+		g.gets("q", link, "first", "third")
+		require.Equal(t, []string{`boltqueue: queue "q", message 2: the record is damaged: wrong checksum`}, g.damaged)
+		require.NoError(t, g.Flush())
+		g.crash(replacing("secomd", "second"))
+		g.gets("q", amqpjms.Link{Selector: "name = 'SECOND'"}, "second")
+	}
+}
+
+func TestRejectedMessageThatCannotBeReadStays(t *testing.T) {
+	g := newRig(t, "a")
+	c := g.gets("q", amqpjms.Link{}, "a")
+	working := g.file
+	g.file = must(openFile(g.path+".other", nil))
+	c.Settle(g.refs["a"], amqpjms.Rejected)
+	require.NoError(t, g.file.close())
+	g.file = working
+	require.Len(t, g.damaged, 1)
+	g.restart()
+	g.has("q", "a")
+	g.has("dead")
+}
+
+// A read beyond the end of a mapped file is a fault, as is one that the disk fails.
+func TestFailedReadIsAnErrorAndLosesNothing(t *testing.T) {
+	g := newRig(t, "a", "b")
+	whole := must(os.ReadFile(g.path))
+	if err := os.Truncate(g.path, 2*int64(os.Getpagesize())); err != nil {
+		require.Equal(t, "windows", runtime.GOOS, "which alone does not cut a mapped file: %v", err)
+		return
+	}
+	g.gets("q", amqpjms.Link{PreSettled: true})
+	require.Len(t, g.damaged, 2)
+	require.Contains(t, g.damaged[0], `queue "q", message 1: the file is damaged or cannot be read`)
+	require.NoError(t, g.Flush())
+	g.crash(func([]byte) []byte { return whole })
+	g.has("q", "a", "b")
+}
+
+func TestOpenRefuses(t *testing.T) {
+	g := newRig(t, "a")
+	config := Config{Damaged: func(*DamageError) {}, Bolt: &bolt.Options{Timeout: time.Millisecond}}
+	_, err := Open(g.path, config)
+	require.ErrorIs(t, err, bolterrors.ErrTimeout, "the file is in use")
+	_, err = Open(g.path, Config{})
+	require.ErrorContains(t, err, "Config.Damaged is nil")
+
+	require.NoError(t, g.Close())
+	require.NoError(t, os.WriteFile(g.path, replacing("boltqueue 1", "boltqueue 2")(must(os.ReadFile(g.path))), 0o600))
+	_, err = Open(g.path, config)
+	require.ErrorContains(t, err, `unknown format "boltqueue 2"`)
+}
+
+func TestSelectorsCauseNoRead(t *testing.T) {
+	g := newRig(t, "a", "b", "c")
+	g.restart()
+	before := g.reads()
+	for _, selector := range []string{"name = 'X'", "JMS_AMQP_TYPED_ENCODING", "JMSXDeliveryCount > 1"} {
+		g.gets("q", amqpjms.Link{Selector: selector})
+	}
+	require.Equal(t, before, g.reads())
+	g.gets("q", amqpjms.Link{Selector: "name = 'C'"}, "c")
+	require.Equal(t, before+1, g.reads())
+}
+
+func TestWaitingSendersShareABatch(t *testing.T) {
+	const senders = 20
+	g := newRig(t)
+	lastWrite := func() int {
+		tx := must(g.file.db.Begin(false))
+		defer tx.Rollback()
+		return tx.ID()
+	}
+	staged := func() int {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		return len(g.next.arrivals)
+	}
+	before := lastWrite()
+	g.writing.Lock() // as during a slow write
+	var running sync.WaitGroup
+	for i := range senders {
+		running.Go(func() { assert.NoError(t, g.Queue("q").Send(message(fmt.Sprint(i), true), now())) })
+	}
+	for staged() < senders {
+		time.Sleep(time.Millisecond)
+	}
+	g.has("q") // nobody gets a message that is not on disk
+	g.writing.Unlock()
+	running.Wait()
+	require.Equal(t, before+1, lastWrite())
+}
+
+func TestConcurrentUseLosesNothing(t *testing.T) {
+	const senders, each = 4, 25
+	g := newRig(t)
+	var running sync.WaitGroup
+	for i := range senders {
+		running.Go(func() {
+			c := must(g.Queue("q").Attach(amqpjms.Link{}))
+			for j := range each {
+				assert.NoError(t, g.Queue("q").Send(message(fmt.Sprint(i, "/", j), true), now()))
+				d, ok := c.Next(now())
+				assert.True(t, ok && c.Settle(d.Ref, amqpjms.Rejected))
+			}
+		})
+	}
+	running.Wait()
+	g.restart()
+	g.has("q")
+	c, texts := must(g.Queue("dead").Attach(amqpjms.Link{})), map[string]bool{}
+	for d, ok := c.Next(now()); ok; d, ok = c.Next(now()) {
+		texts[string(d.Encoded)] = true
+	}
+	require.Len(t, texts, senders*each)
+}
+
+// Every later version must open this. The bytes follow the comment in file.go, and zlib computed the checksums.
+func TestFormat1(t *testing.T) {
+	const key, arrived, header = "0000000000000007", "000001a3185c5000", "005370c005034140520a" // durable, with a ttl of 10 ms
+	g := newRig(t)
+	require.NoError(t, g.file.db.Update(func(tx *bolt.Tx) error {
+		queue := must(must(tx.CreateBucket([]byte("boltqueue 1"))).CreateBucket([]byte("/q")))
+		for bucket, value := range map[string]string{
+			"heads":    arrived + "00000002" + header + "005375a000" + "0744101c",
+			"messages": arrived + "00000000" + header + "005377a10161" + "9a5da526",
+		} {
+			require.NoError(t, must(queue.CreateBucket([]byte(bucket))).Put(must(hex.DecodeString(key)), must(hex.DecodeString(value))))
+		}
+		return queue.SetSequence(9)
+	}))
+	g.restart()
+	g.send("q", "b")
+	c := must(g.Queue("q").Attach(amqpjms.Link{}))
+	d, _ := c.Next(now().Add(4 * time.Millisecond))
+	var m amqp.Message
+	require.NoError(t, m.UnmarshalBinary(d.Encoded))
+	require.Equal(t, amqp.Message{Header: &amqp.MessageHeader{Durable: true, Priority: 4, TTL: 6 * time.Millisecond, DeliveryCount: 2}, Value: "a"}, m)
+	d, _ = c.Next(now())
+	require.EqualValues(t, 10, d.ID)
+}

@@ -1,0 +1,63 @@
+package boltqueue
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/refqueue"
+)
+
+// A Transaction holds sent and accepted messages, of any queues of its Store. A crash before the commit is on disk
+// drops what it has sent, and returns what it has accepted without a failure. One that has ended is open and empty.
+type Transaction struct {
+	store    *Store
+	sent     []arrival // with whole messages
+	accepted refqueue.Transaction
+}
+
+// Begin returns a new transaction.
+func (s *Store) Begin() *Transaction { return &Transaction{store: s} }
+
+// Send adds a message that arrives now to the transaction, and keeps encoded. Its errors are those of [Queue.Send].
+func (t *Transaction) Send(q *Queue, encoded []byte, now time.Time) error {
+	t.store.mu.Lock()
+	defer t.store.mu.Unlock()
+	if err := cmp.Or(q.usable(), checkFits(q.name, encoded), q.heads.Check(encoded, now)); err != nil {
+		return err
+	}
+	t.sent = append(t.sent, arrival{q, refqueue.Record{Encoded: encoded, Arrived: now}})
+	return nil
+}
+
+// Accept is [refqueue.Transaction.Accept].
+func (t *Transaction) Accept(c *Consumer, ref amqpjms.Ref) bool {
+	t.store.mu.Lock()
+	defer t.store.mu.Unlock()
+	return c.q.usable() == nil && t.accepted.Accept(c.heads, ref)
+}
+
+// Commit writes all of the transaction in one batch, and returns once that is on disk. The broker then confirms the
+// commit. An error matches [ErrStopped].
+func (t *Transaction) Commit() error {
+	s := t.store
+	s.mu.Lock()
+	t.accepted.Commit()
+	for _, a := range t.sent {
+		a.queue.stage(a.record, a.queue.isDurable(a.record.Encoded))
+	}
+	t.sent = nil
+	b := s.next
+	s.mu.Unlock()
+	return s.await(b)
+}
+
+// Rollback drops the sent messages, and returns the accepted ones to their places, each with a failed delivery.
+func (t *Transaction) Rollback() {
+	t.store.mu.Lock()
+	defer t.store.mu.Unlock()
+	t.sent = nil
+	if t.store.stopped == nil {
+		t.accepted.Rollback()
+	}
+}
