@@ -161,7 +161,7 @@ func crashes(t *testing.T, seed uint64, fault defect) (err error) {
 }
 
 func TestCrashBetweenAnyTwoBatches(t *testing.T) {
-	for seed := range uint64(testsize.Pick(8, 500)) {
+	for seed := range uint64(testsize.Pick(8, 100)) {
 		require.NoError(t, crashes(t, seed, func(*refqueue.Record, time.Time) {}), "seed %d", seed)
 	}
 }

@@ -14,7 +14,7 @@ import (
 // true, and returns an error for a delivery that the model forbids.
 func Run(b Broker, from Model, seed uint64, before func(Model), after func() bool) error {
 	w := &workload{Model: from.stored(), broker: b, random: rand.New(rand.NewPCG(seed, uint64(from.Sent))),
-		before: before, after: after, holders: map[*Message]*consumer{}}
+		before: before, after: after, holders: map[*Message]*consumer{}, owned: map[string]bool{}}
 	w.wait() // while the broker was down
 	for i := range w.consumers {
 		if err := w.attach(i); err != nil {
@@ -43,6 +43,7 @@ type workload struct {
 	consumers    [4]*consumer
 	transactions [2]transaction
 	holders      map[*Message]*consumer // also while a transaction has the message
+	owned        map[string]bool        // the groups that have had an owner since the restart
 	rejected     []*Message             // the dead letters of the next batch
 }
 
@@ -51,6 +52,7 @@ type consumer struct {
 	color      string // that it selects, or ""
 	preSettled bool
 	held       []delivery
+	refused    []*Message
 }
 
 type delivery struct {
@@ -135,20 +137,21 @@ func (w *workload) send(tx *transaction) error {
 }
 
 func (w *workload) receive(c *consumer) error {
+	waiting := slices.DeleteFunc(w.due(), func(m *Message) bool { return w.holders[m] != nil })
 	d, ok := c.Next(at(w.Now))
 	if !ok {
-		return nil
+		return w.checkNoneFree(c, waiting)
 	}
 	got, err := sightOf(d)
 	if err != nil {
 		return err
 	}
-	waiting := slices.DeleteFunc(w.due(), func(m *Message) bool { return w.holders[m] != nil })
 	i := slices.IndexFunc(waiting, func(m *Message) bool { return m.sight(w.Now) == got })
 	if i < 0 {
 		return fmt.Errorf("got %v, which does not wait", got)
 	}
 	m := waiting[i]
+	w.owned[m.Group] = true
 	inGroup := func(other *Message) bool { return m.Group != "" && other.Group == m.Group }
 	for held, holder := range w.holders {
 		if inGroup(held) && holder != c {
@@ -158,13 +161,28 @@ func (w *workload) receive(c *consumer) error {
 	switch {
 	case slices.ContainsFunc(waiting[:i], inGroup):
 		return fmt.Errorf("got %v, which is not the first of its group", got)
-	case c.color != "" && c.color != m.Color:
-		return fmt.Errorf("got %v, which the selector does not match", got)
+	case !c.takes(m):
+		return fmt.Errorf("got %v, which the consumer does not take", got)
 	case c.preSettled:
 		w.remove(m)
 	default:
 		w.holders[m] = c
 		c.held = append(c.held, delivery{m, d.Ref})
+	}
+	return nil
+}
+
+func (c *consumer) takes(m *Message) bool {
+	return (c.color == "" || c.color == m.Color) && !slices.Contains(c.refused, m)
+}
+
+// checkNoneFree returns an error if a consumer has got nothing, although it takes a message that no other can own.
+func (w *workload) checkNoneFree(c *consumer, waiting []*Message) error {
+	for i, m := range waiting {
+		isFirst := !slices.ContainsFunc(waiting[:i], func(other *Message) bool { return other.Group == m.Group })
+		if c.takes(m) && (m.Group == "" || isFirst && !w.owned[m.Group]) {
+			return fmt.Errorf("got nothing, although message %d waits", m.Number)
+		}
 	}
 	return nil
 }
@@ -183,6 +201,9 @@ func (w *workload) settle(c *consumer, tx *transaction) error {
 			amqpjms.ModifiedFailed, amqpjms.ModifiedFailed, amqpjms.ModifiedUndeliverableHere)
 		ok = c.Settle(d.ref, outcome)
 		w.end(d.Message, outcome)
+		if outcome == amqpjms.ModifiedUndeliverableHere {
+			c.refused = append(c.refused, d.Message)
+		}
 	}
 	if !ok {
 		return fmt.Errorf("message %d cannot be settled", d.Number)
