@@ -45,25 +45,21 @@ func (c *Consumer) Next(now time.Time) (refqueue.Delivery, bool) {
 		if err == nil {
 			d.Encoded, err = d.WithBody(stored.Encoded)
 		}
-		if err != nil {
-			c.setAside(d, err)
-			continue
-		}
-		if c.preSettled {
+		switch {
+		case err != nil && d.Ref == amqpjms.Ref{}: // a browser
+			q.damaged(d.ID, err)
+		case err != nil:
+			q.setAside(d.ID, err)
+			c.heads.Settle(d.Ref, amqpjms.Accepted)
+		case c.preSettled:
 			c.heads.Settle(d.Ref, amqpjms.Accepted)
 			d.Ref = amqpjms.Ref{}
+			return d, true
+		default:
+			return d, true
 		}
-		return d, true
 	}
 	return refqueue.Delivery{}, false
-}
-
-// setAside takes a message that cannot be read out of the queue, but not out of the file. A browser only passes it.
-func (c *Consumer) setAside(d refqueue.Delivery, why error) {
-	c.q.unreadable = d.ID
-	c.heads.Settle(d.Ref, amqpjms.Accepted)
-	c.q.unreadable = 0
-	c.q.damaged(d.ID, why)
 }
 
 // Settle is [refqueue.Consumer.Settle]. The outcome goes to the file with the next batch.

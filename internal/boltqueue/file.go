@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"runtime/debug"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/amqpjms/amqpjms/internal/refqueue"
@@ -35,7 +37,14 @@ const (
 type file struct {
 	db   *bolt.DB
 	path string
+
+	locked atomic.Bool // a panic has left bbolt's locks held, so that any further call could wait forever
 }
+
+var (
+	errFault  = errors.New("the file is damaged or cannot be read")
+	errLocked = errors.New("the file stays locked until the process ends")
+)
 
 // A change is one step of a batch.
 type change struct {
@@ -50,39 +59,65 @@ const (
 	putMessage action = iota
 	putHead
 	countFailure
-	deleteMessage // with its head
+	deleteMessage
+	deleteHead
 	dropQueue
 )
 
-func openFile(path string, o *bolt.Options) (file, error) {
-	f := file{path: path}
-	err := guarded(func() (err error) {
+func openFile(path string, o *bolt.Options) (*file, error) {
+	f := &file{path: path}
+	err := f.enter(func() (err error) {
 		f.db, err = bolt.Open(path, 0o600, cmp.Or(o, &bolt.Options{Timeout: time.Second, FreelistType: bolt.FreelistMapType}))
 		return err
 	})
 	return f, err
 }
 
-func (f file) close() error { return f.db.Close() }
+func (f *file) close() error { return f.enter(f.db.Close) }
 
-// guarded calls f, and turns a panic into an error. bbolt panics on a damaged page. It also maps the file into
+// guarded makes a call, and turns a panic into an error. bbolt panics on a damaged page. It also maps the file into
 // memory, so a read that the disk fails is a fault.
-func guarded(f func() error) (err error) {
+func guarded(call func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("the file is damaged or cannot be read: %v", p)
+			err = fmt.Errorf("%w: %v", errFault, p)
 		}
 	}()
-	return f()
+	return call()
 }
 
-func (f file) view(read func(*bolt.Tx) error) error {
-	return guarded(func() error { return f.db.View(read) })
+// enter is guarded for the calls that take or release bbolt's locks.
+func (f *file) enter(call func() error) error {
+	if f.locked.Load() {
+		return errLocked
+	}
+	err := guarded(call)
+	if errors.Is(err, errFault) {
+		f.locked.Store(true)
+		return fmt.Errorf("%w; %w", err, errLocked)
+	}
+	return err
 }
+
+// transact is like bbolt's View and Update, but its rollback reads no page, so that it works after a fault.
+func (f *file) transact(writable bool, work func(*bolt.Tx) error) error {
+	var tx *bolt.Tx
+	err := f.enter(func() (err error) {
+		tx, err = f.db.Begin(writable)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	defer f.enter(tx.Rollback) // which does nothing after a commit
+	return guarded(func() error { return work(tx) })
+}
+
+func (f *file) view(read func(*bolt.Tx) error) error { return f.transact(false, read) }
 
 // queues returns the last id of each queue.
-func (f file) queues() (map[string]uint64, error) {
+func (f *file) queues() (map[string]uint64, error) {
 	lastIDs := map[string]uint64{}
 	return lastIDs, f.view(func(tx *bolt.Tx) error {
 		return tx.ForEach(func(format []byte, queues *bolt.Bucket) error {
@@ -98,7 +133,7 @@ func (f file) queues() (map[string]uint64, error) {
 }
 
 // heads calls each with every head of a queue, oldest first, or with its id and what is wrong with it.
-func (f file) heads(queue string, each func(refqueue.Record, error)) error {
+func (f *file) heads(queue string, each func(refqueue.Record, error)) error {
 	return f.view(func(tx *bolt.Tx) error {
 		heads, err := records(tx, queue, headsBucket)
 		if err != nil {
@@ -112,7 +147,7 @@ func (f file) heads(queue string, each func(refqueue.Record, error)) error {
 }
 
 // message reads a whole message.
-func (f file) message(queue string, id uint64) (r refqueue.Record, err error) {
+func (f *file) message(queue string, id uint64) (r refqueue.Record, err error) {
 	err = f.view(func(tx *bolt.Tx) error {
 		messages, err := records(tx, queue, messagesBucket)
 		if err == nil {
@@ -136,29 +171,38 @@ func records(tx *bolt.Tx, queue, kind string) (*bolt.Bucket, error) {
 }
 
 // write writes a batch, and returns once it is on disk.
-func (f file) write(changes []change) error {
+func (f *file) write(changes []change) error {
 	if len(changes) == 0 {
 		return nil
 	}
-	return guarded(func() error {
-		return f.db.Update(func(tx *bolt.Tx) error {
-			queues, err := tx.CreateBucketIfNotExists([]byte(formatBucket))
-			if err != nil {
-				return err
+	err := f.commit(changes)
+	if errors.Is(err, errFault) { // a body on a damaged page may stay, as a message ends with its head
+		err = f.commit(slices.DeleteFunc(changes, func(c change) bool { return c.action == deleteMessage }))
+	}
+	return err
+}
+
+func (f *file) commit(changes []change) error {
+	return f.transact(true, func(tx *bolt.Tx) error {
+		queues, err := tx.CreateBucketIfNotExists([]byte(formatBucket))
+		if err != nil {
+			return err
+		}
+		for _, c := range changes {
+			if err := c.apply(queues); err != nil {
+				return fmt.Errorf("queue %q, message %d: %w", c.queue, c.record.ID, err)
 			}
-			for _, c := range changes {
-				if err := c.apply(queues); err != nil {
-					return fmt.Errorf("queue %q, message %d: %w", c.queue, c.record.ID, err)
-				}
-			}
-			return nil
-		})
+		}
+		return tx.Commit()
 	})
 }
 
 // apply makes the change in the bucket of all queues.
 func (c change) apply(queues *bolt.Bucket) error {
 	name, key := []byte(queuePrefix+c.queue), keyOf(c.record.ID)
+	if c.action == dropQueue && queues.Bucket(name) == nil {
+		return nil
+	}
 	queue, err := queues.CreateBucketIfNotExists(name)
 	if err != nil {
 		return err
@@ -183,9 +227,12 @@ func (c change) apply(queues *bolt.Bucket) error {
 		head.Failures = max(head.Failures, head.Failures+1)
 		return heads.Put(key, encode(head))
 	case deleteMessage:
-		return errors.Join(heads.Delete(key), messages.Delete(key))
+		return messages.Delete(key)
+	case deleteHead:
+		return heads.Delete(key)
 	}
-	return queues.DeleteBucket(name)
+	// bbolt can overlook an inner bucket of one that the same transaction has changed, and never free its pages.
+	return errors.Join(queue.DeleteBucket([]byte(headsBucket)), queue.DeleteBucket([]byte(messagesBucket)), queues.DeleteBucket(name))
 }
 
 // checkFits returns an error for a message or a name that bbolt would refuse, and with it the whole batch.

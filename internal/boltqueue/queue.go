@@ -18,8 +18,8 @@ type Queue struct {
 	lastID  uint64
 	deleted bool
 
-	volatile   map[uint64]refqueue.Record // the whole messages that are not in the file
-	unreadable uint64                     // the message that is leaving the queue, but stays in the file
+	volatile map[uint64]refqueue.Record // the whole messages that are not in the file
+	aside    map[uint64]bool            // the damaged messages that have left the queue, but stay in the file
 }
 
 // queue is Queue for a caller that has the lock.
@@ -27,7 +27,7 @@ func (s *Store) queue(name string) *Queue {
 	if q := s.queues[name]; q != nil {
 		return q
 	}
-	q := &Queue{store: s, name: name, options: s.config.Options(name), volatile: map[uint64]refqueue.Record{}}
+	q := &Queue{store: s, name: name, options: s.config.Options(name), volatile: map[uint64]refqueue.Record{}, aside: map[uint64]bool{}}
 	q.options.Report, q.options.DeadLetter = q.report, nil
 	q.heads = refqueue.New(q.options.Options)
 	s.queues[name] = q
@@ -56,11 +56,17 @@ func (q *Queue) Advance(now time.Time) (next time.Time) {
 	return q.heads.Advance(now)
 }
 
-// Discard deletes a message that [Config.Damaged] has named, with the next batch.
-func (q *Queue) Discard(id uint64) {
+// Discard deletes a message that [Config.Damaged] has named, with the next batch. It returns false and does nothing
+// unless the message has left the queue because of its damage.
+func (q *Queue) Discard(id uint64) bool {
 	q.store.mu.Lock()
 	defer q.store.mu.Unlock()
+	if !q.aside[id] {
+		return false
+	}
+	delete(q.aside, id)
 	q.forget(id)
+	return true
 }
 
 // Delete deletes the queue and its messages, with the next batch. Its consumers get no more, and its name then
@@ -83,11 +89,11 @@ func (q *Queue) usable() error {
 	return q.store.stopped
 }
 
-// isDurable reports whether a message, which the queue has checked, goes to the file.
+// isDurable reports whether a message that the queue has checked is durable.
 func (q *Queue) isDurable(encoded []byte) bool {
 	var raw amqpjms.RawMessage
 	_ = raw.Parse(encoded)
-	return !q.options.Temporary && raw.Header.JMSDeliveryMode(q.options.NodeDefault) == amqpjms.Persistent
+	return raw.Header.JMSDeliveryMode(q.options.NodeDefault) == amqpjms.Persistent
 }
 
 // stage gives a whole message its id, and adds it to the next batch. A message that is not durable waits for that
@@ -97,7 +103,7 @@ func (q *Queue) stage(r refqueue.Record, durable bool) {
 	r.ID = q.lastID
 	head := r
 	head.Encoded, _ = refqueue.Head(r.Encoded) // a queue has checked the message
-	if durable {
+	if durable && !q.options.Temporary {
 		q.write(putMessage, r)
 		q.write(putHead, head)
 	} else {
@@ -109,7 +115,7 @@ func (q *Queue) stage(r refqueue.Record, durable bool) {
 // add lets consumers have a message that is written or recovered.
 func (q *Queue) add(head refqueue.Record) {
 	if err := q.heads.Add(head); err != nil {
-		q.damaged(head.ID, err)
+		q.setAside(head.ID, err)
 	}
 }
 
@@ -117,22 +123,27 @@ func (q *Queue) add(head refqueue.Record) {
 func (q *Queue) report(id uint64, e refqueue.Event) {
 	_, volatile := q.volatile[id]
 	switch {
-	case q.deleted || id == q.unreadable:
+	case q.deleted || q.aside[id]:
 	case e == refqueue.Failed:
 		if !volatile {
 			q.write(countFailure, refqueue.Record{ID: id})
 		}
 	case e == refqueue.Rejected && q.options.DeadLetters != "":
-		r, err := q.load(id)
-		if err != nil {
-			q.damaged(id, err)
-			return
-		}
-		q.store.queue(q.options.DeadLetters).stage(r, !volatile) // with its old time of arrival, so that its delay stays over
-		q.forget(id)
+		q.moveToDeadLetters(id)
 	default:
 		q.forget(id)
 	}
+}
+
+// moveToDeadLetters moves a message in the next batch. It keeps its time of arrival, so that its delay stays over.
+func (q *Queue) moveToDeadLetters(id uint64) {
+	r, err := q.load(id)
+	if err := cmp.Or(err, checkFits(q.options.DeadLetters, r.Encoded)); err != nil {
+		q.setAside(id, err)
+		return
+	}
+	q.store.queue(q.options.DeadLetters).stage(r, q.isDurable(r.Encoded))
+	q.forget(id)
 }
 
 // load returns a whole message as it arrived.
@@ -149,6 +160,7 @@ func (q *Queue) forget(id uint64) {
 		delete(q.volatile, id)
 		return
 	}
+	q.write(deleteHead, refqueue.Record{ID: id})
 	q.write(deleteMessage, refqueue.Record{ID: id})
 }
 
@@ -157,6 +169,12 @@ func (q *Queue) write(a action, r refqueue.Record) {
 	if !q.deleted {
 		q.store.next.changes = append(q.store.next.changes, change{a, q.name, r})
 	}
+}
+
+// setAside names a damaged message that leaves the queue, and keeps its events from the file.
+func (q *Queue) setAside(id uint64, err error) {
+	q.aside[id] = true
+	q.damaged(id, err)
 }
 
 func (q *Queue) damaged(id uint64, err error) {

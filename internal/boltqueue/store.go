@@ -10,6 +10,7 @@
 package boltqueue
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -31,12 +32,14 @@ type Config struct {
 	// nil, all queues have the zero Options.
 	Options func(queue string) Options
 
-	// Damaged gets each message that cannot be read. That message leaves its queue, so that it holds up no other.
-	// It stays in the file, where the next Open tries it again, until [Queue.Discard]. Damaged must not be nil.
+	// Damaged gets each message that cannot be read. That message leaves its queue, so that it holds up no other,
+	// except that a browser only passes it. It stays in the file until [Queue.Discard], and the next Open tries it
+	// again. Damaged must not be nil.
 	Damaged func(*DamageError)
 
 	// Ready, if not nil, is called when a batch has added messages to a queue, which includes dead letters. The
-	// broker then serves that queue's consumers. Ready runs within Send, Commit or Flush, and may call the Store.
+	// broker then serves that queue's consumers. Ready runs within Send, Commit or Flush, so their callers must not
+	// hold a lock that it takes. It may call the Store.
 	Ready func(*Queue)
 
 	Bolt *bolt.Options // if nil, Open waits for a second if another process has the file
@@ -69,7 +72,7 @@ func (e *DamageError) Unwrap() error { return e.Err }
 // A Store holds the queues of one file.
 type Store struct {
 	config Config
-	file   file
+	file   *file
 
 	writing sync.Mutex // held while a batch is written; taken before mu
 
@@ -121,13 +124,18 @@ func (s *Store) recoverQueues() error {
 	for _, name := range slices.Sorted(maps.Keys(lastIDs)) {
 		q := s.queue(name)
 		q.lastID = lastIDs[name]
+		var healthy uint64 // the id of the last record without damage
 		err := s.file.heads(name, func(r refqueue.Record, err error) {
-			if err != nil {
+			switch {
+			case err == nil:
+				healthy, r.Acquired = r.ID, true
+				delete(q.aside, r.ID)
+				q.add(r)
+			case healthy < r.ID && r.ID <= q.lastID:
+				q.setAside(r.ID, err)
+			default: // the key is damaged, and may be that of another message
 				q.damaged(r.ID, err)
-				return
 			}
-			r.Acquired = true
-			q.add(r)
 		})
 		if err != nil {
 			return fmt.Errorf("queue %q: %w", name, err)
@@ -143,15 +151,15 @@ func (s *Store) Queue(name string) *Queue {
 	return s.queue(name)
 }
 
-// Names returns the names of all queues, in order.
+// Names returns the names of the queues that were recovered or made since Open, in order.
 func (s *Store) Names() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Sorted(maps.Keys(s.queues))
 }
 
-// Flush writes all changes so far. Until then a crash undoes them, so that an accepted message comes again, and a
-// rejected message is not yet among the dead letters. Without changes, Flush does not touch the file.
+// Flush writes all changes so far. Until then a crash undoes them, so that an accepted or pre-settled message comes
+// again, and a rejected message is not yet among the dead letters. Without changes, Flush writes nothing.
 func (s *Store) Flush() error {
 	s.mu.Lock()
 	b := s.next
@@ -164,8 +172,7 @@ func (s *Store) await(b *batch) error {
 	var ready map[*Queue]bool
 	s.writing.Lock()
 	if !b.done {
-		ready, b.err = s.writeNext()
-		b.done = true
+		ready, _ = s.writeNext(false)
 	}
 	err := b.err
 	s.writing.Unlock()
@@ -178,14 +185,17 @@ func (s *Store) await(b *batch) error {
 }
 
 // writeNext writes the batch that is being collected, and returns the queues to which it has added messages. Other
-// calls go on during the write, and collect the next batch.
-func (s *Store) writeNext() (ready map[*Queue]bool, _ error) {
+// calls go on during the write and collect the next batch, unless this is the last.
+func (s *Store) writeNext(last bool) (ready map[*Queue]bool, _ error) {
 	s.mu.Lock()
-	b, stopped := s.next, s.stopped
-	s.next = new(batch)
+	b := s.next
+	b.done, b.err, s.next = true, s.stopped, new(batch)
+	if last {
+		s.stopped = cmp.Or(s.stopped, fmt.Errorf("%w: it is closed", ErrStopped))
+	}
 	s.mu.Unlock()
-	if stopped != nil {
-		return nil, stopped
+	if b.err != nil {
+		return nil, b.err
 	}
 
 	err := s.file.write(b.changes)
@@ -193,26 +203,24 @@ func (s *Store) writeNext() (ready map[*Queue]bool, _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err != nil { // the queues are ahead of the file now, so no later batch may be written
-		s.stopped = fmt.Errorf("%w: write %s: %w", ErrStopped, s.file.path, err)
-		return nil, s.stopped
+		b.err = fmt.Errorf("%w: write %s: %w", ErrStopped, s.file.path, err)
+		s.stopped = b.err
+		return nil, b.err
 	}
 	ready = map[*Queue]bool{}
 	for _, a := range b.arrivals {
-		a.queue.add(a.record)
-		ready[a.queue] = true
+		if !a.queue.deleted {
+			a.queue.add(a.record)
+			ready[a.queue] = true
+		}
 	}
 	return ready, nil
 }
 
 // Close writes the last changes, and closes the file. The messages that consumers hold return without a failure.
 func (s *Store) Close() error {
-	err := s.Flush()
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.stopped == nil {
-		s.stopped = fmt.Errorf("%w: it is closed", ErrStopped)
-	}
+	_, err := s.writeNext(true)
 	return errors.Join(err, s.file.close())
 }

@@ -2,11 +2,13 @@ package boltqueue
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -39,11 +41,12 @@ func message(text string, durable bool) []byte {
 // A rig is a Store whose queues have the dead-letter queue "dead", and are temporary if their name says so.
 type rig struct {
 	*Store
-	t       *testing.T
-	path    string
-	bolt    *bolt.Options
-	damaged []string
-	refs    map[string]amqpjms.Ref // by text
+	t           *testing.T
+	path        string
+	bolt        *bolt.Options
+	damaged     []string
+	deadLetters string
+	refs        map[string]amqpjms.Ref // by text
 }
 
 func newRig(t *testing.T, texts ...string) *rig {
@@ -57,7 +60,9 @@ func newRig(t *testing.T, texts ...string) *rig {
 func (g *rig) open() {
 	g.damaged = nil
 	g.Store = must(Open(g.path, Config{
-		Options: func(name string) Options { return Options{DeadLetters: "dead", Temporary: name == "temporary"} },
+		Options: func(name string) Options {
+			return Options{DeadLetters: cmp.Or(g.deadLetters, "dead"), Temporary: name == "temporary"}
+		},
 		Damaged: func(e *DamageError) { g.damaged = append(g.damaged, e.Error()) },
 		Bolt:    g.bolt,
 	}))
@@ -119,6 +124,63 @@ func TestOnlyDurableMessagesOfLastingQueuesSurvive(t *testing.T) {
 	require.Equal(t, []string{"", "q"}, g.Names())
 	g.has("q", "a", "c")
 	g.has("", "e")
+	require.False(t, g.file.db.NoSync, "a kill cannot show that")
+}
+
+func TestRecoveredMessageMayHaveBeenAcquired(t *testing.T) {
+	g := newRig(t)
+	m := amqp.Message{Header: &amqp.MessageHeader{Durable: true, FirstAcquirer: true}, Value: "a"}
+	require.NoError(t, g.Queue("q").Send(must(m.MarshalBinary()), now()))
+	g.restart()
+	d, _ := must(g.Queue("q").Attach(amqpjms.Link{})).Next(now())
+	var got amqp.Message
+	require.NoError(t, got.UnmarshalBinary(d.Encoded))
+	require.False(t, got.Header.FirstAcquirer)
+}
+
+func TestConsumedMessageLeavesTheMemory(t *testing.T) {
+	g := newRig(t)
+	require.NoError(t, g.Queue("q").Send(message("a", false), now()))
+	g.gets("q", amqpjms.Link{PreSettled: true}, "a")
+	require.Empty(t, g.Queue("q").volatile)
+}
+
+func TestDeadLetterLastsUnlessItsQueueIsTemporary(t *testing.T) {
+	for _, row := range []struct {
+		from, to string
+		want     []string
+	}{{"temporary", "dead", []string{"a"}}, {"q", "temporary", nil}} {
+		g := newRig(t)
+		g.deadLetters = row.to
+		g.restart()
+		g.send(row.from, "a")
+		g.gets(row.from, amqpjms.Link{}, "a").Settle(g.refs["a"], amqpjms.Rejected)
+		g.restart()
+		g.has(row.to, row.want...)
+	}
+}
+
+func TestCloseTakesNoOutcomeThatItDoesNotWrite(t *testing.T) {
+	g := newRig(t, "a")
+	g.config.Ready = func(*Queue) { t.Error("consumers are served after the last batch") }
+	g.gets("q", amqpjms.Link{}, "a").Settle(g.refs["a"], amqpjms.Rejected)
+	g.restart()
+	g.has("dead", "a")
+}
+
+func TestDeleteFreesAllPages(t *testing.T) {
+	g := newRig(t, "a")
+	g.send("dead", "large "+strings.Repeat("x", 1<<20))
+	g.gets("q", amqpjms.Link{}, "a").Settle(g.refs["a"], amqpjms.Rejected) // a change of that queue in the same batch
+	g.Queue("dead").Delete()
+	g.Queue(strings.Repeat("n", bolt.MaxKeySize)).Delete() // which the file cannot have
+	g.restart()
+	require.NoError(t, g.file.db.View(func(tx *bolt.Tx) (err error) {
+		for e := range tx.Check() {
+			err = e
+		}
+		return err
+	}))
 }
 
 func TestOutcomesLastFromTheNextBatch(t *testing.T) {
@@ -218,10 +280,55 @@ func TestDamagedHeadIsNamedAndCostsNoOther(t *testing.T) {
 	g.send("q", "fourth")
 	g.has("q", "first", "third", "fourth")
 
-	g.Queue("q").Discard(2)
+	require.False(t, g.Queue("q").Discard(1), "a healthy message")
+	require.True(t, g.Queue("q").Discard(2))
 	g.restart()
 	require.Empty(t, g.damaged)
 	g.has("q", "first", "third", "fourth")
+}
+
+func TestDamagedKeyDoesNotDiscardAnotherMessage(t *testing.T) {
+	for _, other := range []uint64{1, 3} {
+		g := newRig(t, "a", "b", "c")
+		var head []byte
+		require.NoError(t, g.file.view(func(tx *bolt.Tx) error {
+			head = bytes.Clone(must(records(tx, "q", headsBucket)).Get(keyOf(2)))
+			return nil
+		}))
+		g.crash(replacing(string(keyOf(2))+string(head), string(keyOf(other))+string(head)))
+		require.Len(t, g.damaged, 1)
+		require.False(t, g.Queue("q").Discard(other))
+		g.has("q", "a", "c")
+	}
+}
+
+func TestDamagedPageOfBodiesDoesNotStopTheStore(t *testing.T) {
+	var texts []string
+	for i := range 12 {
+		texts = append(texts, fmt.Sprint("body", i, " ", strings.Repeat("x", os.Getpagesize()/4)))
+	}
+	g := newRig(t, texts...)
+	g.crash(func(file []byte) []byte {
+		for page := range slices.Chunk(file, os.Getpagesize()) {
+			if bytes.Contains(page, []byte("body5 ")) {
+				clear(page)
+			}
+		}
+		return file
+	})
+	c, got := must(g.Queue("q").Attach(amqpjms.Link{PreSettled: true})), 0
+	for _, ok := c.Next(now()); ok; _, ok = c.Next(now()) {
+		got++
+	}
+	require.Len(t, g.damaged, len(texts)-got)
+	require.Less(t, len(g.damaged), 4, "the messages of one page")
+	for id := range uint64(len(texts)) {
+		g.Queue("q").Discard(id + 1)
+	}
+	g.send("other", "a")
+	g.restart()
+	g.has("q")
+	g.has("other", "a")
 }
 
 func TestUnreadableBodyIsNamedAndStaysInTheFile(t *testing.T) {
@@ -253,18 +360,22 @@ func TestRejectedMessageThatCannotBeReadStays(t *testing.T) {
 
 // A read beyond the end of a mapped file is a fault, as is one that the disk fails.
 func TestFailedReadIsAnErrorAndLosesNothing(t *testing.T) {
-	g := newRig(t, "a", "b")
-	whole := must(os.ReadFile(g.path))
-	if err := os.Truncate(g.path, 2*int64(os.Getpagesize())); err != nil {
-		require.Equal(t, "windows", runtime.GOOS, "which alone does not cut a mapped file: %v", err)
-		return
+	for _, pages := range []int{2, 0} { // bbolt needs the first two to begin a transaction
+		g := newRig(t, "a", "b")
+		whole := must(os.ReadFile(g.path))
+		require.NoError(t, os.Truncate(g.path, int64(pages*os.Getpagesize())))
+		g.gets("q", amqpjms.Link{PreSettled: true})
+		require.Len(t, g.damaged, 2)
+		require.Contains(t, g.damaged[0], `queue "q", message 1: the file is damaged or cannot be read`)
+		require.NoError(t, g.Flush(), "nothing is deleted")
+		require.ErrorIs(t, g.Queue("q").Send(message("c", true), now()), ErrStopped)
+		require.Equal(t, pages == 0, errors.Is(g.Close(), errLocked))
+
+		g.path += ".readable"
+		require.NoError(t, os.WriteFile(g.path, whole, 0o600))
+		g.open()
+		g.has("q", "a", "b")
 	}
-	g.gets("q", amqpjms.Link{PreSettled: true})
-	require.Len(t, g.damaged, 2)
-	require.Contains(t, g.damaged[0], `queue "q", message 1: the file is damaged or cannot be read`)
-	require.NoError(t, g.Flush())
-	g.crash(func([]byte) []byte { return whole })
-	g.has("q", "a", "b")
 }
 
 func TestOpenRefuses(t *testing.T) {

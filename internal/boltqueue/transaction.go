@@ -38,7 +38,7 @@ func (t *Transaction) Accept(c *Consumer, ref amqpjms.Ref) bool {
 }
 
 // Commit writes all of the transaction in one batch, and returns once that is on disk. The broker then confirms the
-// commit. An error matches [ErrStopped].
+// commit. An error matches [ErrStopped]. A message for a queue that was deleted since its Send is gone with that queue.
 func (t *Transaction) Commit() error {
 	s := t.store
 	s.mu.Lock()
