@@ -71,6 +71,11 @@ func (p *Peer) reordersReturned() bool { return p.isRabbitMQ() || p.Product == p
 // more messages for the link than it may send.
 func (p *Peer) miscountsCredit() bool { return p.Product == productActiveMQ }
 
+// answersEveryDrain reports whether the peer also answers a drain without credit, after the messages on their way.
+func (p *Peer) answersEveryDrain() bool {
+	return p.Product == productRabbitMQ || p.Product == productBrokerJ
+}
+
 // hasStreams reports whether a queue of the peer may be a stream, whose consumer must keep its own position.
 func (p *Peer) hasStreams() bool { return p.isRabbitMQ() }
 

@@ -953,6 +953,40 @@ func TestWorkersHandlePreSettledBeforeTheyEnd(t *testing.T) {
 	}
 }
 
+// A slowSource delivers its messages only just before its answer to a drain, which takes a second.
+type slowSource struct{ *fakeSource }
+
+func (s slowSource) Receive(ctx context.Context, _ *amqp.ReceiveOptions) (*amqp.Message, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func (s slowSource) DrainCredit(ctx context.Context, o *amqp.DrainCreditOptions) error {
+	select {
+	case <-time.After(time.Second):
+		return s.fakeSource.DrainCredit(ctx, o)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// The broker no longer has a pre-settled message that is on its way.
+func TestWorkersWaitForPreSettledMessagesOfASlowBroker(t *testing.T) {
+	for _, peer := range []Peer{RabbitMQ(), BrokerJ()} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			w, handled := &Workers{Consumer: Consumer{Peer: peer, PreSettled: true}, Handlers: 1, Held: 5}, 0
+			err := w.run(ctx, slowSource{newFakeSource("", "", "")}, func(context.Context, View) (Outcome, error) {
+				handled++
+				return Accepted, nil
+			})
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			require.Equal(t, 3, handled, peer.Product)
+		})
+	}
+}
+
 // A modifySource records the options of the last modified outcome.
 type modifySource struct {
 	*fakeSource
