@@ -52,6 +52,18 @@ func forwardEncoder(ctx context.Context, to Destination, v View) encoder {
 // take, or whose delay or schedule the broker would ignore. To find that out, encode may wait for the test of
 // the scheduler.
 func (k *connection) encode(ctx context.Context, dst []byte, p Producer, m *Message, now time.Time) ([]byte, Stamp, error) {
+	b, s, err := k.compose(dst, p, m, now, NewID())
+	if err == nil {
+		err = k.check(ctx, b[len(dst):], sending{to: p.Destination, now: now, form: writtenForm(&s)})
+	}
+	if err != nil {
+		return dst, Stamp{}, err
+	}
+	return b, s, nil
+}
+
+// compose is encode without the checks of what the broker would do. id is for a message without one.
+func (k *connection) compose(dst []byte, p Producer, m *Message, now time.Time, id ID) ([]byte, Stamp, error) {
 	switch {
 	case m == nil:
 		return dst, Stamp{}, errNilMessage()
@@ -62,7 +74,7 @@ func (k *connection) encode(ctx context.Context, dst []byte, p Producer, m *Mess
 		k.warnOfUnit(&p)
 	}
 	p.Peer = k.peer
-	s, err := p.Stamp(now, NewID())
+	s, err := p.Stamp(now, id)
 	if err != nil {
 		return dst, Stamp{}, withClientPeer(err, "(Producer.Peer)")
 	}
@@ -70,17 +82,21 @@ func (k *connection) encode(ctx context.Context, dst []byte, p Producer, m *Mess
 	own := *m
 	own.Properties = withJMSTypes(m.Properties)
 	written := s
-	if s.DeliveryDelay <= 0 {
-		written.Peer.Delay = DelayUnset // DelayProperty would remove the application's AMQ_SCHEDULED_DELAY
-	}
+	written.Peer.Delay = writtenForm(&s)
 	b, err := Editor{Peer: k.peer}.Append(dst, written, &own)
 	if err != nil {
 		return dst, Stamp{}, withConvertedTypes(err)
 	}
-	if err := k.check(ctx, b[len(dst):], sending{to: p.Destination, now: now, form: written.Peer.Delay}); err != nil {
-		return dst, Stamp{}, err
-	}
 	return b, s, nil
+}
+
+// writtenForm returns the form in which the Client writes the delay of a stamp. Without a delay that is DelayUnset,
+// because DelayProperty would remove the application's AMQ_SCHEDULED_DELAY.
+func writtenForm(s *Stamp) DelayForm {
+	if s.DeliveryDelay <= 0 {
+		return DelayUnset
+	}
+	return s.Peer.Delay
 }
 
 // A sending holds what the checks of a message know besides its bytes.
