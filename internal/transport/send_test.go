@@ -276,3 +276,29 @@ func FuzzSend(f *testing.F) {
 		})
 	})
 }
+
+// An unsettled disposition without an outcome only reports progress [amqp 2.6.12].
+func TestProgressIsNoOutcome(t *testing.T) {
+	states := map[string]string{
+		"no state":                  null,
+		"received":                  list(0x23, u(0), "44"),
+		"transaction":               list(stateTransactional, someTxn),
+		"transaction, null outcome": list(stateTransactional, someTxn, null),
+	}
+	withDuets(t, states, func(d *duet, state string) {
+		sent := d.sender().Send(nil, nil)
+		d.say(outcome(0, 0, no, state))
+		require.False(d.t, sent.Done())
+		require.Empty(d.t, d.dispositions())
+		d.say(outcome(0, 0, yes, accepted))
+		require.True(d.t, isAccepted(sent))
+	})
+	withDuets(t, states, func(d *duet, state string) {
+		d.secondReceiver()
+		result := start(d.acceptance(0))
+		d.say(list(performDisposition, no, u(0), null, no, state))
+		require.Empty(d.t, result)
+		d.say(answer(0, 0, accepted))
+		require.NoError(d.t, <-result)
+	})
+}

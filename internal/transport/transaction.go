@@ -11,8 +11,9 @@ import (
 // or Enlist puts a link in a transaction, so no text of a user or a peer can. Each link needs a session of
 // its own.
 
-// Descriptors [amqp 3.4.2] [amqp 3.5.4] [amqp 4.5].
+// Descriptors [amqp 3.4] [amqp 3.5.4] [amqp 4.5].
 const (
+	stateReceived      = 0x23
 	stateAccepted      = 0x24
 	terminusTarget     = 0x29
 	targetCoordinator  = 0x30
