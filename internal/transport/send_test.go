@@ -47,7 +47,6 @@ func TestOutcomesOfRanges(t *testing.T) {
 		"two":                    {outcome(1, 2, yes, accepted), []bool{false, true, true}, ""},
 		"wrapping":               {outcome(lastID-1, 1, yes, accepted), []bool{true, true, false}, ""},
 		"huge":                   {outcome(1, 1<<31, yes, accepted), []bool{false, true, true}, ""},
-		"reversed":               {outcome(2, 1, yes, accepted), []bool{false, false, false}, ""},
 		"wrong role":             {answer(0, 2, accepted), []bool{false, false, false}, ""},
 		"unsettled":              {outcome(0, 1, no, accepted), []bool{true, true, false}, "0..1"},
 		"unsettled, and unknown": {outcome(3, 9, no, accepted), []bool{false, false, false}, ""},

@@ -128,7 +128,6 @@ func TestModeSecond(t *testing.T) {
 		"rejected bare":   {answer(5, 5, list(0x25)), nil},
 		"wrapping range":  {answer(lastID-1, 1<<30, accepted), nil},
 		"another message": {answer(4, 4, accepted), context.DeadlineExceeded},
-		"reversed range":  {answer(5, 4, accepted), context.DeadlineExceeded},
 		"wrong role":      {outcome(5, 5, yes, accepted), context.DeadlineExceeded},
 	}, func(d *duet, r row) {
 		l := d.secondReceiver()
@@ -180,5 +179,15 @@ func FuzzTakeRange(f *testing.F) {
 		for id := range m {
 			require.False(t, isInside(id))
 		}
+	})
+}
+
+func TestInvalidRangeEndsConnection(t *testing.T) {
+	withDuets(t, map[string]idRange{"all ids": {0, lastID}, "half of the ids": {0, 1 << 31}, "reversed": {2, 1}}, func(d *duet, ids idRange) {
+		sent := d.sender().Send(nil, nil)
+		d.say(outcome(ids.first, ids.last, yes, accepted))
+		require.True(d.t, sent.Done())
+		require.ErrorAs(d.t, sent.Err, new(*amqp.ConnError))
+		require.ErrorContains(d.t, sent.Err, "invalid range of delivery-ids")
 	})
 }
