@@ -64,7 +64,7 @@ func (l *Link) Drained() (answered, empty bool) {
 // hasCredit reports whether the peer may send another message.
 func (r *crediting) hasCredit() bool { return int32(r.limit-r.count) > 0 }
 
-// useCredit counts a delivery that is complete or aborted.
+// useCredit counts a delivery that is complete, too large or aborted.
 func (r *crediting) useCredit() { r.received, r.count, r.credit = r.received+1, r.count+1, r.credit-1 }
 
 // offerCredit returns the fields of the next flow to the peer. That flow does not call off a drain.
@@ -82,7 +82,7 @@ func (l *Link) followCount(f *frame) (restore bool) {
 		l.wake()
 	}
 	count := l.count
-	if l.partial != nil { // which the peer may have counted already
+	if l.partial != nil && l.partial.Extent == Whole { // which the peer may have counted already
 		count++
 	}
 	ahead := f.number(flowCount, count) - count

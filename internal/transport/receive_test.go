@@ -1,7 +1,9 @@
 package transport
 
 import (
+	"context"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/Azure/go-amqp"
@@ -114,5 +116,29 @@ func TestWatch(t *testing.T) {
 		require.Equal(d.t, []string{"01 03 true", "01 0444 true"}, calls)
 		require.Empty(d.t, waiting)
 		require.Empty(d.t, l.watched)
+	})
+}
+
+// The message is handed out before its end, which may never come. Its outcome waits for the end.
+func TestEndlessMessageIsTooLarge(t *testing.T) {
+	part := transfer(0, no, yes) + strings.Repeat("00", 400)
+	withDuets(t, map[string]string{"ended": last, "aborted": aborted}, func(d *duet, end string) {
+		l := d.receiver()
+		d.say(part, part, part)
+		got, ok := l.Poll()
+		require.True(d.t, ok)
+		require.Equal(d.t, TooLarge, got.Extent)
+		require.Len(d.t, got.Encoded, 1024)
+		require.ErrorIs(d.t, d.accept(&got), context.DeadlineExceeded)
+
+		result := start(func() error { return d.accept(&got) })
+		d.say(part, part, part)
+		require.Empty(d.t, d.dispositions())
+		d.say(end)
+		require.NoError(d.t, <-result)
+		require.Equal(d.t, "0..0", d.dispositions())
+		require.Equal(d.t, unhex(someMessage), d.deliver(1)[0].Encoded)
+		d.issue(1)
+		require.Equal(d.t, "9 9 false", d.linkFlow(), "the message counts once")
 	})
 }
