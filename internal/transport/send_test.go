@@ -301,3 +301,21 @@ func TestProgressIsNoOutcome(t *testing.T) {
 		require.NoError(d.t, <-result)
 	})
 }
+
+// A peer may renew its window only after each message, so the number of frames matters.
+func TestFramesAreFull(t *testing.T) {
+	withDuets(t, map[string]bool{"plain": false, "enlisted": true}, func(d *duet, enlisted bool) {
+		l, message := d.sender(), randomBytes(1, 700<<10)
+		if enlisted {
+			d.enlist()
+		}
+		d.flow(0, 2048, u(0), u(10))
+		sent := l.Send(message, nil)
+		frames := d.heard(performTransfer)
+		require.True(d.t, sent.Left())
+		for _, f := range frames[:len(frames)-1] {
+			require.Equal(d.t, MinFrame, headSize+len(f.performative)+len(f.payload))
+		}
+		require.True(d.t, bytes.Equal(message, d.payloads()))
+	})
+}
