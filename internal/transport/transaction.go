@@ -15,6 +15,7 @@ import (
 const (
 	stateReceived      = 0x23
 	stateAccepted      = 0x24
+	stateRejected      = 0x25
 	terminusTarget     = 0x29
 	targetCoordinator  = 0x30
 	controlDeclare     = 0x31
