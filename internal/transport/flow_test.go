@@ -181,3 +181,19 @@ func TestIdleTimeout(t *testing.T) {
 		})
 	}
 }
+
+func TestPartOfFrameIsSignOfLife(t *testing.T) {
+	stage{ownIdle: 2 * time.Second}.run(t, func(d *duet) {
+		d.receiver()
+		frame := framed(transfer(0) + someMessage)
+		for _, b := range append(frame, frame[:12]...) {
+			time.Sleep(2*time.Second - 1)
+			_, err := d.peer.Write([]byte{b})
+			require.NoError(d.t, err)
+		}
+		require.True(d.t, d.receives())
+		time.Sleep(2*time.Second + 1)
+		synctest.Wait()
+		require.ErrorContains(d.t, d.conn.Err(), os.ErrDeadlineExceeded.Error())
+	})
+}
