@@ -10,6 +10,7 @@ type crediting struct {
 	limit       uint32 // the delivery-count at which the peer has to stop, by the last flow to it
 	withdrawing bool   // WithdrawCredit has had no answer
 	drain       drain
+	excess      excess
 }
 
 // A drain is the last call of [Link.Drain] that sent a flow.
@@ -71,6 +72,7 @@ func (r *crediting) useCredit() { r.received, r.count, r.credit = r.received+1, 
 func (r *crediting) offerCredit() (count uint32, credit int64, drain bool) {
 	r.drain.open = r.drain.open && r.hasCredit()
 	r.limit = r.count + uint32(max(r.credit, 0))
+	r.excess.allow(r.credit)
 	return r.count, r.credit, r.drain.open || r.withdrawing
 }
 

@@ -1,9 +1,12 @@
 package transport
 
 import (
+	"bytes"
 	"context"
 	"testing"
+	"testing/synctest"
 
+	"github.com/Azure/go-amqp"
 	"github.com/stretchr/testify/require"
 )
 
@@ -99,4 +102,62 @@ func TestCountWithinDeliveryIsNoAdvance(t *testing.T) {
 		d.issue(1)
 		require.Equal(d.t, "8 10 false", d.linkFlow())
 	})
+}
+
+// flood sends messages of one frame each.
+func (d *duet) flood(n, size int) {
+	_, err := d.peer.Write(bytes.Repeat(transfers(only, make([]byte, size), size), n))
+	require.NoError(d.t, err)
+	synctest.Wait()
+}
+
+func TestIgnoredCreditEndsLink(t *testing.T) {
+	type row struct {
+		prepare func(*duet)
+		most    int // messages that the link survives
+	}
+	withDuets(t, map[string]row{
+		"plain":                 {func(*duet) {}, 10 + 999},
+		"drained":               {func(d *duet) { d.issue(2000); d.link.Drain(0, true); d.flow(0, 100, u(2017), u(0), null, yes) }, 2010 + 999},
+		"withdrawn":             {func(d *duet) { d.issue(2000); _ = d.link.WithdrawCredit(d.soon()); d.issue(1) }, 2010 + 999},
+		"echo forgives nothing": {func(d *duet) { d.flood(510, 1); d.flow(0, 100, u(517), u(0), null, no, yes) }, 499},
+		"credit catches up":     {func(d *duet) { d.flood(510, 1); d.issue(300) }, 799},
+	}, func(d *duet, r row) {
+		l := d.receiver()
+		r.prepare(d)
+		d.flood(r.most, 1)
+		require.False(d.t, l.Ended())
+		d.flood(1, 1)
+		require.Contains(d.t, string(d.last(performDetach).performative), amqp.ErrCondTransferLimitExceeded)
+		kept := len(l.inbox)
+		d.flood(10, 1)
+		require.Len(d.t, l.inbox, kept)
+		for range kept {
+			require.True(d.t, d.receives())
+		}
+		for range 2 { // before and after the peer's detach
+			_, err := l.Receive(d.soon())
+			require.ErrorAs(d.t, err, new(*amqp.LinkError))
+			require.ErrorContains(d.t, err, "ignores its credit")
+			d.say(list(performDetach, u(0), yes))
+		}
+	})
+}
+
+func TestIgnoredCreditCountsBytes(t *testing.T) {
+	f := newFeeder(t, 1<<20, 1)
+	l, message := f.links[0], append(transfers(first, make([]byte, 1<<20), 100_000), framed(last)...)
+	feed := func(n int) {
+		for range n {
+			f.feed(message)
+			f.take()
+		}
+	}
+	l.IssueCredit(2)
+	feed(2 + 63)
+	l.IssueCredit(3)
+	feed(3)
+	require.False(t, l.Ended())
+	feed(1)
+	require.True(t, l.Ended())
 }

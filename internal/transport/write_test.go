@@ -162,6 +162,7 @@ func TestTransfersAllocateOnce(t *testing.T) {
 	f := newFeeder(t, 100, 1)
 	l, b, one := f.links[0], make([]byte, headSize), framed(only+someMessage)
 	f.socket.in, f.socket.piece = bytes.Repeat(one, runs+1), func() int { return len(one) }
+	l.IssueCredit(runs + 1)
 	acceptance, d := &amqp.StateAccepted{}, new(Delivery)
 	require.EqualValues(t, 1, testing.AllocsPerRun(runs, func() {
 		_, _ = f.Read(b)
