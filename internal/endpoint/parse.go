@@ -9,16 +9,16 @@ import (
 	"unicode"
 )
 
-// A refusal is an error that can be a constant.
-type refusal string
+// A Refusal is an error with a constant text. It repeats nothing of a URL, so it is safe to print.
+type Refusal string
 
-func (r refusal) Error() string { return string(r) }
+func (r Refusal) Error() string { return string(r) }
 
 const (
-	errSyntax refusal = "want amqp://[USER:PASSWORD@]HOST[:PORT][/VHOST] or amqps://, with user, password and virtual host percent-encoded"
-	errScheme refusal = "unsupported scheme: want amqp:// or amqps://, with the broker's AMQP port (tcp:// and ssl:// are for other protocols)"
-	errAt     refusal = "has @ in its path or query, or #: percent-encode the user, the password and the values of options"
-	errJoined refusal = "has another URL in its path: put commas between URLs"
+	errSyntax Refusal = "want amqp://[USER:PASSWORD@]HOST[:PORT][/VHOST] or amqps://, with user, password and virtual host percent-encoded"
+	errScheme Refusal = "unsupported scheme: want amqp:// or amqps://, with the broker's AMQP port (tcp:// and ssl:// are for other protocols)"
+	errAt     Refusal = "has @ in its path or query, or #: percent-encode the user, the password and the values of options"
+	errJoined Refusal = "has another URL in its path: put commas between URLs"
 )
 
 const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
@@ -27,7 +27,8 @@ const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 // failover:(URL,URL), or a connection string of Azure Service Bus.
 //
 // Spaces around a URL, a byte order mark before it and the case of its scheme do not matter. Quotes around a
-// URL, and escapes such as the \: of a properties file, get an error that names them.
+// URL, escapes such as the \: of a properties file, a line break inside a URL, and a scheme without :// get an
+// error that names them.
 func Parse(text string) ([]Endpoint, error) {
 	all, err := parse(text)
 	if err != nil {
@@ -150,7 +151,7 @@ func cutFailover(text string) (list string, shared options, err error) {
 	list, query, closed := strings.Cut(list, ")?")
 	if !closed {
 		if list, closed = strings.CutSuffix(list, ")"); !closed {
-			return "", nil, errors.New("want failover:(URL,URL)[?OPTIONS]")
+			return "", nil, Refusal("want failover:(URL,URL)[?OPTIONS]")
 		}
 	}
 	return list, shared, shared.read(list, query)
@@ -229,7 +230,7 @@ func parseConnectionString(text string) ([]Endpoint, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "sb" || strings.ContainsAny(address, "@?#") || len(u.Path) > 1 ||
 		e.setAddress(u.Hostname(), u.Port()) != nil || user == "" && password != "" || strings.Contains(user, "=") {
-		return nil, errors.New(want)
+		return nil, Refusal(want)
 	}
 	if password != "" {
 		e.SetUser(url.UserPassword(user, password))

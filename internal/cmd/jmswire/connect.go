@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/endpoint"
@@ -37,6 +38,9 @@ func (t *target) set(address, destination string) error {
 	if err := t.setURL(address); err != nil {
 		return err
 	}
+	if inQuotes(destination) {
+		return errors.New(`the destination is in quotes, as an env file of Docker passes it: remove the quotes, or write queue://"NAME" if the name has them`)
+	}
 	if !strings.Contains(destination, "://") {
 		if d, err := parseDestination(destination); err == nil && d.Name != "" && d.Name[0] != ':' {
 			return errors.New("ambiguous destination KIND:NAME: write KIND://NAME, or put queue:// before a name with a colon")
@@ -52,9 +56,20 @@ func (t *target) set(address, destination string) error {
 	return nil
 }
 
+// inQuotes reports whether text starts and ends with a quote, apart from white space.
+func inQuotes(text string) bool {
+	isQuote := func(r rune) bool { return r == '`' || unicode.Is(unicode.Quotation_Mark, r) }
+	runes := []rune(strings.TrimSpace(text))
+	return len(runes) > 1 && isQuote(runes[0]) && isQuote(runes[len(runes)-1])
+}
+
 // setURL takes any URL that Dial does, and gives each user without a password that of the environment.
 func (t *target) setURL(text string) error {
 	endpoints, err := endpoint.Parse(text)
+	var refusal endpoint.Refusal
+	if errors.As(err, &refusal) {
+		return constantError("invalid URL: " + refusal)
+	}
 	if err != nil {
 		return fmt.Errorf("invalid URL: %w", err)
 	}

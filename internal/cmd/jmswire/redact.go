@@ -79,6 +79,22 @@ func (r redactor) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// A constantError repeats nothing of the command line. It is printed without redaction, which would take advice
+// such as "amqp://[USER:PASSWORD@]HOST" for a password and hide it.
+type constantError string
+
+func (e constantError) Error() string { return string(e) }
+
+// about returns streams for printing err.
+func (s streams) about(err error) streams {
+	_, constant := err.(constantError) // not errors.As: an error that wraps one can add a secret
+	r, redacts := s.stderr.(redactor)
+	if constant && redacts {
+		s.stderr = r.Writer
+	}
+	return s
+}
+
 // aboutSelector returns streams for an error that repeats a selector, in which "resetPassword = TRUE" is no secret.
 func (s streams) aboutSelector(text string) streams {
 	if r, ok := s.stderr.(redactor); ok && !notSelector.MatchString(text) {
