@@ -53,8 +53,9 @@ type ClientOptions struct {
 	Follow func(address string) bool
 
 	// Peer describes the broker. If Peer is zero, the Client detects the broker, although it recognizes
-	// [ServiceBus] only by a connection string. If Peer is set, the Client still guards against the known
-	// quirks of the product that it detects.
+	// [ServiceBus] only by a connection string. If Peer has a Product, the Client works around the quirks of
+	// that product only. Otherwise it works around those of the product that it detects. The detected product
+	// can always make an outcome unknown, or make the Client refuse a call.
 	Peer Peer
 
 	// Conn sets TLS, SASL and the virtual host. A connection counts as lost if it is silent for
