@@ -96,6 +96,7 @@ type Client struct {
 	unrouted exchangeSet // exchanges that were logged for dropping a message
 
 	lostLinks lostLinks // of all calls of Consume
+	linkNames linkNames
 
 	// Close first ends consuming and then, when the handlers have finished, life.
 	life, consuming context.Context

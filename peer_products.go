@@ -96,6 +96,10 @@ func (p *Peer) releasesUnroutable() bool { return p.isRabbitMQ() }
 // has ended another.
 func (p *Peer) forgetsSessionsLate() bool { return p.Product == productBrokerJ }
 
+// findsSourceByLinkName reports whether the peer gives a new link the source of an open or durable link with the
+// same name, even on another session, and ignores the source that the new link asks for.
+func (p *Peer) findsSourceByLinkName() bool { return p.Product == productBrokerJ }
+
 // deletesSubscriptionsLate reports whether the peer deletes a volatile shared subscription only after it
 // has confirmed the last detach. A consumer that attaches in between gets no messages, and no error.
 func (p *Peer) deletesSubscriptionsLate() bool { return p.Product == productArtemis }
