@@ -62,7 +62,7 @@ func (k *connection) encode(ctx context.Context, dst []byte, p Producer, m *Mess
 	return b, s, nil
 }
 
-// compose is encode without the checks of what the broker would do. id is for a message without one.
+// compose is encode without the checks of what the broker would do. The message gets id unless it has its own.
 func (k *connection) compose(dst []byte, p Producer, m *Message, now time.Time, id ID) ([]byte, Stamp, error) {
 	switch {
 	case m == nil:

@@ -89,8 +89,8 @@ func (h Header) forwarded(nodeDefault DeliveryMode) Header {
 //
 // On error, a *[WireError] or *[ValueError], it returns dst unchanged: for a malformed message or
 // delay, a relative delay without a creation-time, and a delay that is not over if the next peer
-// cannot delay. dst must not overlap msg. Without a delay, stale properties or such nulls it
-// allocates only to grow dst.
+// cannot delay. dst must not overlap msg. Without a delay, stale properties, such nulls or a
+// missing body it allocates only to grow dst.
 func (f Forwarder) Append(dst, msg []byte, now time.Time) ([]byte, error) {
 	return f.appendFor(&f.To, dst, msg, now)
 }
