@@ -47,12 +47,13 @@ func (h history) outdatesConverted(name string) bool {
 }
 
 // hasWrongLength reports whether the message has STOMP's content-length, but is not a BytesMessage of that
-// length. An application can have a property of the same name. STOMP's is a decimal string, and comes with
-// another header of the frame: Artemis keeps destination (StompUtils), and ActiveMQ Classic keeps
-// content-length only together with amq-msg-type (LegacyFrameTranslator).
+// length. An application can have a property of the same name. STOMP's is a decimal string, and comes with the
+// marks of a conversion. Artemis keeps the header destination (StompUtils) and adds a property JMSXDeliveryCount,
+// which no application may set. ActiveMQ Classic keeps content-length only with amq-msg-type (LegacyFrameTranslator).
 func (t traces) hasWrongLength(to *Peer) bool {
 	v := t.property(propertyContentLength)
-	if !to.mayReadContentLength() || !v.s.isText() || !t.property("destination").Exists() && !t.property("amq-msg-type").Exists() {
+	byArtemis := t.property("destination").Exists() && t.property("JMSXDeliveryCount").Exists()
+	if !to.mayReadContentLength() || !v.s.isText() || !byArtemis && !t.property("amq-msg-type").Exists() {
 		return false
 	}
 	length, err := strconv.Atoi(v.s.string())

@@ -82,7 +82,7 @@ func TestOpenWireHeaderOfTheApplicationStays(t *testing.T) {
 
 func TestContentLengthOfSTOMPStaysOnlyWithItsBody(t *testing.T) {
 	type properties = map[string]any
-	artemis := properties{"content-length": "3", "destination": "q"}
+	artemis := properties{"content-length": "3", "destination": "q", "JMSXDeliveryCount": nil} // as in testdata/other-protocols
 	for _, c := range []struct {
 		name       string
 		properties properties
@@ -96,8 +96,9 @@ func TestContentLengthOfSTOMPStaysOnlyWithItsBody(t *testing.T) {
 		{"map", artemis, must(MapBody(properties{"a": true})), false},
 		{"from Classic", properties{"content-length": "3", "amq-msg-type": "text"}, Body{Value: "abcd"}, false},
 		{"application's string", properties{"content-length": "3"}, Body{Value: "abcd"}, true},
-		{"application's number", properties{"content-length": int64(3), "destination": "q"}, Body{Value: "abcd"}, true},
-		{"application's words", properties{"content-length": "long", "destination": "q"}, Body{Value: "abcd"}, true},
+		{"application's string and destination", properties{"content-length": "3", "destination": "s3://b/k"}, Body{Value: "abcd"}, true},
+		{"application's number", properties{"content-length": int64(3), "destination": "q", "JMSXDeliveryCount": nil}, Body{Value: "abcd"}, true},
+		{"application's words", properties{"content-length": "long", "destination": "q", "JMSXDeliveryCount": nil}, Body{Value: "abcd"}, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			want := maps.Clone(c.properties)
@@ -119,7 +120,7 @@ func TestContentLengthOfSTOMPStaysOnlyWithItsBody(t *testing.T) {
 
 func TestContentLengthStaysForBrokersThatDoNotReadIt(t *testing.T) {
 	for peer, stays := range map[Peer]bool{RabbitMQ(): true, BrokerJ(): true, ServiceBus(): true, Artemis(): false, ActiveMQ(): false} {
-		m := amqp.Message{ApplicationProperties: map[string]any{"content-length": "1048576", "destination": "s3://b/k"}, Value: "x"}
+		m := amqp.Message{ApplicationProperties: map[string]any{"content-length": "1048576", "destination": "q", "JMSXDeliveryCount": nil}, Value: "x"}
 		edited, prepared := m, m
 		Editor{Peer: peer}.SetBody(&edited, Body{Value: "y"})
 		stamp := must(Producer{Peer: peer}.Prepare(&prepared, sentAt()))
@@ -135,7 +136,7 @@ func TestContentLengthStaysForBrokersThatDoNotReadIt(t *testing.T) {
 func TestForwardKeepsWhatAConversionAdded(t *testing.T) {
 	m := fromOpenWire()
 	m.Properties.MessageID = qpidID
-	maps.Copy(m.ApplicationProperties, map[string]any{"content-length": "3", "destination": "q"})
+	maps.Copy(m.ApplicationProperties, map[string]any{"content-length": "3", "destination": "q", "JMSXDeliveryCount": nil})
 	want := maps.Clone(m.ApplicationProperties)
 	m.ApplicationProperties["JMSXGroupFirstForConsumer"] = true // so that the forward looks for stale properties
 	for _, v := range bothViews(t, m) {
