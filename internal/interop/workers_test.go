@@ -345,7 +345,8 @@ func (l *ledger) comes(p parcel, run int) {
 	g.run, g.came = run, p.n
 }
 
-func (l *ledger) begin(p parcel) {
+// begin records the start of a handling, and returns its number, counted from 1.
+func (l *ledger) begin(p parcel) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	g := l.account(p.group)
@@ -358,9 +359,11 @@ func (l *ledger) begin(p parcel) {
 		l.disorder = append(l.disorder, fmt.Sprintf("message %d of group %d is handled before %d", p.n, p.group, g.next))
 	}
 	g.busy = true
+	return l.begun
 }
 
-func (l *ledger) end(p parcel, failed bool) {
+// end records the end of a handling, and returns how many messages are handled with it.
+func (l *ledger) end(p parcel, failed bool) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	g := l.groups[p.group]
@@ -369,13 +372,14 @@ func (l *ledger) end(p parcel, failed bool) {
 	if failed {
 		l.failed++
 		g.next = p.n
-		return
+		return l.handled
 	}
 	g.next = p.n + 1
 	if !g.done[p.n] {
 		g.done[p.n] = true
 		l.handled++
 	}
+	return l.handled
 }
 
 func (l *ledger) state() (handled, begun int, last time.Time) {
@@ -421,8 +425,7 @@ func inOrder(t *testing.T, s *site, q node, load workload) (o ordered) {
 		if err != nil {
 			return 0, err
 		}
-		book.begin(p)
-		_, n, _ := book.state()
+		n := book.begin(p)
 		mu.Lock()
 		if cuts[n] {
 			delete(cuts, n)
@@ -717,8 +720,8 @@ func shutDown(t *testing.T, s *site, q node, messages int) (o stopped) {
 				book.mu.Unlock()
 			}
 			time.Sleep(2 * time.Millisecond)
-			book.end(p, false)
-			if n, _, _ := book.state(); n == at {
+			handled := book.end(p, false)
+			if handled == at {
 				stop()
 			}
 			return amqpjms.Accepted, nil
