@@ -21,17 +21,18 @@ type record struct {
 	deadLetterIn string // the last transaction that has committed a dead letter of it, or ""
 
 	// Its time in the queue.
-	previous      *message    // the one before it in its group
-	holder        *receiver   // the one that has it now, or nil
-	returnedBy    *receiver   // the last one that gave it back, or nil
-	ahead         bool        // it went to a receiver that lacked an earlier one of its group
-	splitFor      []*receiver // those that had it in a commit which the scheduler then rejected
-	lostSplits    int         // how many of those came before the broker last closed a link that had it
-	missedCommits int         // those that went ahead without it, as the broker had closed its link
-	charges       []charge
-	dropped       bool             // at the limit of deliveries
-	left          bool             // it is no longer in the queue
-	outcome       protocol.Outcome // the one with which it has left
+	previous          *message    // the one before it in its group
+	holder            *receiver   // the one that has it now, or nil
+	returnedBy        *receiver   // the last one that gave it back, or nil
+	ahead             bool        // it went to a receiver that lacked an earlier one of its group
+	splitFor          []*receiver // those that had it in a commit which the scheduler then rejected
+	lostSplits        int         // how many of those came before the broker last closed a link that had it
+	missedCommits     int         // those that went ahead without it, as the broker had closed its link
+	missedDeadLetters int         // how many of the missed commits had its dead letter
+	charges           []charge
+	dropped           bool             // at the limit of deliveries
+	left              bool             // it is no longer in the queue
+	outcome           protocol.Outcome // the one with which it has left
 
 	// Its handlers.
 	runs, failed int

@@ -62,6 +62,11 @@ func (t *transaction) commit() protocol.State {
 		return protocol.State{Outcome: protocol.Rejected, Condition: "amqp:transaction:rollback"}
 	}
 	t.end("is committed")
+	for _, a := range t.posted {
+		if a.queue.name == deadLetters {
+			a.entry.deadLetterIn = t.id
+		}
+	}
 	splits := slices.ContainsFunc(t.posted, (*arrival).hasBadSchedule)
 	for _, r := range t.retired {
 		if e := r.unsettled[r.delivery]; e != nil && splits {
@@ -69,12 +74,12 @@ func (t *transaction) commit() protocol.State {
 		}
 		if e := r.takenBack[r.delivery]; e != nil {
 			e.missedCommits++
+			if e.deadLetterIn == t.id {
+				e.missedDeadLetters++
+			}
 		}
 	}
 	for _, a := range t.posted {
-		if a.queue.name == deadLetters {
-			a.entry.deadLetterIn = t.id
-		}
 		if !a.hasBadSchedule() {
 			a.queue.store(a.entry)
 		}

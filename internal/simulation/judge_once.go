@@ -11,7 +11,7 @@ func (w *world) judgeArrival(q *queue, m *message) {
 	if q.name == deadLetters {
 		w.event(m.label, "%s is a dead letter", m.label)
 		m.deadLetters++
-		if m.deadLetters > 1 && m.to.transacted && !w.allows(commitMissesInputs, m.deadLetters <= 1+m.missedCommits) &&
+		if m.deadLetters > 1 && m.to.transacted && !w.allows(commitMissesInputs, m.deadLetters <= 1+m.missedDeadLetters) &&
 			!w.allows(routerHasNoTransactions, w.quirks.ignoresTransactionalState) {
 			w.fail(exactlyOnce, m, "%s is a dead letter for the second time", m.label)
 		}

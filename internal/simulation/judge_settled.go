@@ -16,9 +16,17 @@ const (
 	wasHandedBack resultKind = "handed back"
 )
 
+// missed returns how many commits with this result have gone ahead without the message.
+func (r result) missed() int {
+	if r.kind == wasGivenUp {
+		return r.missedDeadLetters
+	}
+	return r.missedCommits - r.missedDeadLetters
+}
+
 // noteResult counts an outcome of a job that takes effect at the broker. A release is no result.
 func (j *job) noteResult(m *message, s protocol.State) {
-	hasOldCopy := m.missedCommits > 0 && s.Transaction != m.deadLetterIn // of a commit that went ahead without it
+	hasOldCopy := m.missedDeadLetters > 0 && s.Transaction != m.deadLetterIn // of a commit that went ahead without it
 	atomic := j.from.transacted && j.client.quirks.keepsTransactions() && !hasOldCopy
 	switch {
 	case s.Outcome == protocol.Modified && s.Failed:
@@ -41,7 +49,7 @@ func (w *world) judgeSettled(j *job, r result) {
 		w.fail(verdictsAreTrue, r.message, "Settled is called for %s after %s has returned", r.label, j.name)
 	case r.kind == wasHandled && !r.succeeded:
 		w.fail(verdictsAreTrue, r.message, "Settled says that %s is handled, but no handler has succeeded", r.label)
-	case r.kind == wasHandled && j.from.transacted && !r.left && !w.allows(commitMissesInputs, r.missedCommits > 0):
+	case r.kind == wasHandled && j.from.transacted && !r.left && !w.allows(commitMissesInputs, r.missed() > 0):
 		w.fail(verdictsAreTrue, r.message, "Settled says that %s is handled before that is committed", r.label)
 	}
 }
@@ -53,7 +61,7 @@ func (w *world) judgeReports(j *job) {
 		switch {
 		case n == 0, !j.listens:
 		case w.allows(outcomeCanBeLost, n < 0 && !committed && j.client.hadLoss):
-		case w.allows(commitMissesInputs, n < 0 && committed && -n <= r.missedCommits):
+		case w.allows(commitMissesInputs, n < 0 && committed && -n <= r.missed()):
 		case w.allows(commitMayBeUnknown, n > 0 && committed && (j.client.hadLoss || j.overran || len(r.splitFor) > 0)):
 		default:
 			w.fail(verdictsAreTrue, r.message, "%s is %s by %s %+d times more than Settled has said", r.label, r.kind, j.name, n)
