@@ -98,6 +98,7 @@ type Load struct {
 	Paced       int  // those that keep coming back from the broker, which must not take the place of others
 	Idle        bool // a handler is free, so the others wait for a retry or their group
 	Retrying    bool // a message waits for a retry, or one has failed and none was finished since
+	Overdue     bool // the finished ones may be waiting for later messages, so they must not take their place
 }
 
 // Waiting returns the number of messages that an idle handler cannot take.
@@ -129,7 +130,11 @@ func (w *Window) Size(l Load) int {
 	if l.Waiting() > 0 {
 		past = min(1+w.past, l.Waiting()+w.sinceSuccess)
 	}
-	size := w.base + max(w.reserve, min(l.Finished, w.base)) + past
+	finished := l.Finished
+	if !l.Overdue {
+		finished = min(finished, w.base)
+	}
+	size := w.base + max(w.reserve, finished) + past
 	switch {
 	case w.OneByOne() && l.Active > 0:
 		size = 1
