@@ -4,7 +4,7 @@
 // delivery against it although no handler has seen it. So a window has a message for each handler, and
 // more only for one of three reasons:
 //
-//   - The reserve keeps fast handlers busy while further messages are on their way.
+//   - The reserve keeps fast handlers busy while further messages are on their way, or finished ones await a commit.
 //   - Reading past messages that wait for a retry or their group finds work for an idle handler.
 //   - Catching up takes all returned messages from a broker that would reorder them otherwise.
 //
@@ -98,7 +98,7 @@ type Load struct {
 	Paced       int  // those that keep coming back from the broker, which must not take the place of others
 	Idle        bool // a handler is free, so the others wait for a retry or their group
 	Retrying    bool // a message waits for a retry, or one has failed and none was finished since
-	Overdue     bool // the finished ones may be waiting for later messages, so they must not take their place
+	Overdue     bool // the finished ones may be waiting for later messages, and so take no room
 }
 
 // Waiting returns the number of messages that an idle handler cannot take.

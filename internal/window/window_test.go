@@ -21,6 +21,8 @@ func TestSize(t *testing.T) {
 	}{
 		{"the reserve covers a round trip", Link{RoundTrip: 50 * ms}, Arrival{Delivery: 1}, 10 * ms, Load{}, 1 + 15},
 		{"a slow handler far away has one spare", Link{RoundTrip: 100 * ms}, Arrival{Delivery: 1}, 500 * ms, Load{}, 2},
+		{"finished messages take room", Link{}, Arrival{Delivery: 1}, time.Second, Load{Held: 9, Active: 9, Finished: 9}, 2},
+		{"unless they are overdue", Link{}, Arrival{Delivery: 1}, time.Second, Load{Held: 9, Active: 9, Finished: 9, Overdue: true}, 9 + 1},
 		{"64 MiB", Link{}, Arrival{Delivery: 1, Bytes: 4 * mib}, 0, Load{}, 16},
 		{"held bytes count", Link{}, Arrival{Delivery: 1, Bytes: mib}, 0, Load{Held: 1, Bytes: 60 * mib}, 1 + 4},
 		{"a handler gets a message of any size", Link{}, Arrival{Delivery: 1, Bytes: 200 * mib}, 0, Load{}, 1},
