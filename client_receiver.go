@@ -194,7 +194,7 @@ func isSessionFilter(f amqp.LinkFilter) bool { return goamqp.SetsFilter(f, filte
 func failsForGood(err error, existed bool) bool {
 	const nullSource = "received detach with no error specified" // go-amqp's error has no type
 	switch {
-	case errors.Is(err, errBeginUnanswered), errors.Is(err, errAttachUnanswered):
+	case isUnanswered(err):
 		return false
 	case isCondition(err, amqp.ErrCondNotFound), err.Error() == nullSource:
 		return !existed

@@ -81,6 +81,10 @@ func (c *committer) commitRest(ctx context.Context, rest []*txUnit) verdict {
 		switch {
 		case shortage != nil:
 			rest[len(rest)-1].err = shortage
+		case c.accept != nil && isUnanswered(v.cause): // nothing is declared, so the inputs can stay on their link
+			for _, u := range rest {
+				u.err = errBlameless.mark(v.cause)
+			}
 		case mayRepeat && !relinked && hasLostLink(failed, v):
 			relinked = true
 		case v.cause != nil, len(failed) == 0: // it has failed as a whole, or is committed

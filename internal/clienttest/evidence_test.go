@@ -357,3 +357,26 @@ func TestConsumeTxDoesNotBlameAContestedMessageForSessions(t *testing.T) {
 		require.Empty(t, g.queued("dead"))
 	})
 }
+
+// Leaving the link would cost each held message a delivery.
+func TestConsumeTxKeepsItsLinkIfItsCoordinatorGetsNoAnswer(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		var ignoresNext atomic.Bool
+		g.answer("bad", amqptest.Answer{Blocked: true})
+		g.dialAndIgnoreBegins(func(int) bool { return ignoresNext.Swap(false) })
+		attaches := 0
+		o := deadAfter(1)
+		o.Limit, o.Attached = 1, func() { attaches++ }
+		ended := g.consumeTx(o, func(context.Context, *amqpjms.Tx, amqpjms.View) error { return nil })
+		time.Sleep(time.Second)
+		inBackground(func() error { return g.transact(sending("it has the first coordinator", "bad")) })
+		time.Sleep(time.Second)
+		ignoresNext.Store(true)
+		g.publish("q", "healthy")
+		require.NoError(t, <-ended)
+		assert.Contains(t, g.logged("did not answer the begin"), "declare")
+		assert.Equal(t, 1, attaches)
+		assert.Empty(t, g.queued("q"))
+		assert.Empty(t, g.queued("dead"))
+	})
+}
