@@ -81,7 +81,7 @@ func (c *committer) commitRest(ctx context.Context, rest []*txUnit) verdict {
 		switch {
 		case shortage != nil:
 			rest[len(rest)-1].err = shortage
-		case c.accept != nil && isUnanswered(v.cause): // nothing is declared, so the inputs can stay on their link
+		case c.accept != nil && c.stopping.Err() == nil && isUnanswered(v.cause): // nothing is declared, so the inputs can stay on their link
 			for _, u := range rest {
 				u.err = errBlameless.mark(v.cause)
 			}

@@ -380,3 +380,19 @@ func TestConsumeTxKeepsItsLinkIfItsCoordinatorGetsNoAnswer(t *testing.T) {
 		assert.Empty(t, g.queued("dead"))
 	})
 }
+
+func TestConsumeTxStopsWithinGraceIfItsCoordinatorGetsNoAnswer(t *testing.T) {
+	withTxRigs(t, map[string]time.Duration{"early": 3 * time.Second, "late": 16 * time.Second}, func(t *testing.T, g *rig, stop time.Duration) {
+		g.dial()
+		time.AfterFunc(time.Second, func() {
+			g.answer(amqptest.Coordinator, amqptest.Answer{Silence: true})
+			g.broker.Detach(amqptest.Coordinator)
+			time.Sleep(time.Second)
+			g.publish("q", numbered("", 20)...)
+		})
+		err := g.ConsumeTx(g.within(stop), fromQueue("q"), &amqpjms.ConsumeOptions{Handlers: 8}, func(context.Context, *amqpjms.Tx, amqpjms.View) error { return nil })
+		assert.NotErrorIs(t, err, amqpjms.ErrGraceOverrun)
+		time.Sleep(3 * time.Minute)
+		assert.Len(t, g.queued("q"), 20)
+	})
+}
