@@ -40,7 +40,7 @@ type lostLink struct {
 	link        *transport.Link
 	source      sourceKey
 	seed        maphash.Seed      // of the fingerprints in its identities
-	held        map[identity]bool // messages that have not come back
+	held        map[identity]bool // messages that have not come back; false for one that a rollback can return
 	lastSettled identity          // if any outcome was lost, this message's outcome was lost too
 	until       time.Time         // after this time, another consumer is assumed to have the messages
 	untilEmpty  bool              // of its run
@@ -49,16 +49,19 @@ type lostLink struct {
 }
 
 // isBack notes an arrival, and reports whether the broker has taken back the link's messages. One returned
-// message is enough to show that. But if the message may be new, all the link's messages must return. A
-// message that the run may have released shows nothing.
+// message is enough to show that. But if the message may be new, or a rollback may have returned it, all the
+// link's messages must return. A message that the run may have released shows nothing.
 func (l lostLink) isBack(w *work) bool {
 	who := identify(w)
 	if who.id.IsZero() {
 		who.sum = fingerprint(l.seed, w.view)
 	}
-	had := l.held[who] || who == l.lastSettled
+	proves, had := l.held[who]
+	if !had && who == l.lastSettled {
+		proves, had = true, true
+	}
 	delete(l.held, who)
-	return had && l.cut && (!w.mayBeNew() || len(l.held) == 0)
+	return had && l.cut && (proves && !w.mayBeNew() || len(l.held) == 0)
 }
 
 // wait returns how much longer the link's messages are expected.
@@ -175,6 +178,7 @@ func (s *lossWatch) ended(rest []*work, expected bool) {
 			l.held[identify(t.works[0])] = true
 		}
 	}
+	r.commits.ended(&l)
 	r.locks.ended(&l)
 	s.prune()
 	s.add(l)

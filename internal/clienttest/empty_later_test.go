@@ -9,7 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/stretchr/testify/require"
 )
 
@@ -174,5 +176,36 @@ func TestUntilEmptyWaitsFromTheLossOfTheConnection(t *testing.T) {
 		defer first.Conn.Close()
 		require.NoError(t, <-g.consume(fromQueue("q"), untilEmpty(), nil))
 		require.Equal(t, "a", g.handled.String())
+	})
+}
+
+// The broker refuses a commit just as the connection is lost, and so returns its input, but keeps the link.
+func TestUntilEmptyWaitsAlthoughTheInputOfARefusedCommitIsBack(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		first := halfOpen{g.broker.Dial()}
+		time.AfterFunc(40*time.Second, func() { first.Conn.Close() })
+		g.dialsFirst(first)
+		var cut atomic.Bool
+		g.broker.Commit = func([][]byte) []byte {
+			if cut.Swap(true) {
+				return amqptest.Accepted()
+			}
+			first.Close()
+			return amqptest.RejectedWith("amqp:transaction:rollback")
+		}
+		g.dial()
+		for _, text := range []string{"kept", "refused"} {
+			g.broker.Publish("q", must((&amqp.Message{Value: text, Properties: &amqp.MessageProperties{MessageID: text}}).MarshalBinary()))
+		}
+		o := amqpjms.ConsumeOptions{UntilEmpty: true, Handlers: 2, Held: 2}
+		require.NoError(t, <-g.consumeTx(o, func(ctx context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+			if textIn(v) == "kept" && !cut.Load() {
+				<-ctx.Done()
+				return ctx.Err()
+			}
+			time.Sleep(time.Second)
+			return relay(ctx, tx, v)
+		}))
+		require.Equal(t, []string{"refused", "kept"}, g.queued("out"))
 	})
 }
