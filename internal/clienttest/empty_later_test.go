@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -207,5 +208,30 @@ func TestUntilEmptyWaitsAlthoughTheInputOfARefusedCommitIsBack(t *testing.T) {
 			return relay(ctx, tx, v)
 		}))
 		require.Equal(t, []string{"refused", "kept"}, g.queued("out"))
+	})
+}
+
+// Each output is so large that the commit whose answer is lost has only one of the waiting inputs.
+func TestUntilEmptyDoesNotWaitIfAMessageOutsideALostCommitIsBack(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		commits := 0
+		g.broker.Commit = func([][]byte) []byte {
+			commits++
+			if commits != 2 {
+				return amqptest.Accepted()
+			}
+			time.AfterFunc(10*time.Millisecond, g.broker.Cut)
+			return amqptest.NoAnswer()
+		}
+		g.dialFar()
+		for _, id := range numbered("", 4) {
+			g.broker.Publish("q", must((&amqp.Message{Value: id, Properties: &amqp.MessageProperties{MessageID: id}}).MarshalBinary()))
+		}
+		o := &amqpjms.ConsumeOptions{UntilEmpty: true, Handlers: 4}
+		require.NoError(t, g.ConsumeTx(g.within(10*time.Second), fromQueue("q"), o, func(_ context.Context, tx *amqpjms.Tx, _ amqpjms.View) error {
+			time.Sleep(50 * time.Millisecond)
+			return sending(strings.Repeat("x", 2<<20), "out")(tx)
+		}))
+		require.Len(t, g.stored("out"), 4)
 	})
 }
