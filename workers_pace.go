@@ -12,7 +12,8 @@ type commitPace struct {
 	calls    int           // committed messages that the listener has been told of
 	callTime time.Duration // what that has taken
 	perCall  time.Duration // what the next call is expected to take, or 0 before the first
-	quickest time.Duration // the shortest commit, or 0 before the first
+	commits  int           // that have had a message
+	quickest time.Duration // of these, or 0 before the first
 	overdue  bool          // see isOverdue
 	ranAhead bool          // calls have been overdue
 }
@@ -22,7 +23,7 @@ type commitPace struct {
 const firstCallPatience = time.Second
 
 // commitSize returns how many of the waiting tasks may share the next commit, so that it and the listener's
-// calls would end within Grace. Only during a stop can that be none. Before the first call it can only guess: it
+// calls are likely to end within Grace. Only during a stop can that be none. Before the first call it can only guess: it
 // allows one task, and one more for each failure, or each task would wait alone for a full destination.
 func (q *commitQueue) commitSize(waiting int) int {
 	r := q.run
@@ -43,13 +44,16 @@ func (q *commitQueue) commitSize(waiting int) int {
 	return min(waiting, max(int(min(budget/q.perCall, math.MaxInt32)), least))
 }
 
-// commitTime returns how much of Grace to keep for the next commit itself.
+// commitTime returns how much of Grace to keep for the next commit itself. It always leaves a quarter for the calls.
 func (q *commitQueue) commitTime() time.Duration {
 	grace := q.run.Grace
-	if q.calls == 1 { // the only commit so far may have been blocked
+	switch {
+	case q.quickest >= grace: // a smaller commit would not fit either
+		return 0
+	case q.commits == 1: // that one may have been blocked
 		return min(q.quickest, grace/4)
 	}
-	return min(q.quickest, grace-grace/4) // or with a very short Grace, each commit would have only one message
+	return min(q.quickest, grace-grace/4)
 }
 
 // notify calls the listener for the messages of a commit, and notes how long that takes. The estimate rises at once,
