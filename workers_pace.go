@@ -12,8 +12,8 @@ type commitPace struct {
 	calls    int           // committed messages that the listener has been told of
 	callTime time.Duration // what that has taken
 	perCall  time.Duration // what the next call is expected to take, or 0 before the first
-	commits  int           // that have had a message
-	quickest time.Duration // of these, or 0 before the first
+	commits  int           // how many commits have included a message
+	quickest time.Duration // the time of the shortest, or 0 before the first
 	overdue  bool          // see isOverdue
 	ranAhead bool          // calls have been overdue
 }
@@ -44,11 +44,11 @@ func (q *commitQueue) commitSize(waiting int) int {
 	return min(waiting, max(int(min(budget/q.perCall, math.MaxInt32)), least))
 }
 
-// commitTime returns how much of Grace to keep for the next commit itself. It always leaves a quarter for the calls.
+// commitTime returns how much of Grace to keep for the next commit itself. It leaves at least a quarter for the calls.
 func (q *commitQueue) commitTime() time.Duration {
 	grace := q.run.Grace
 	switch {
-	case q.quickest >= grace: // a smaller commit would not fit either
+	case q.quickest >= grace && q.run.stopped.IsZero(): // a smaller commit would not fit either
 		return 0
 	case q.commits == 1: // that one may have been blocked
 		return min(q.quickest, grace/4)
