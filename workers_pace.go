@@ -44,14 +44,17 @@ func (q *commitQueue) commitSize(waiting int) int {
 	return min(waiting, max(int(min(budget/q.perCall, math.MaxInt32)), least))
 }
 
-// commitTime returns how much of Grace to keep for the next commit itself. It leaves at least a quarter for the calls.
+// commitTime returns how much of Grace to keep for the next commit itself. Before a stop, it leaves at least a
+// quarter for the calls.
 func (q *commitQueue) commitTime() time.Duration {
-	grace := q.run.Grace
+	grace, stopping := q.run.Grace, !q.run.stopped.IsZero()
 	switch {
-	case q.quickest >= grace && q.run.stopped.IsZero(): // a smaller commit would not fit either
+	case q.quickest >= grace && !stopping: // a smaller commit would not fit either
 		return 0
 	case q.commits == 1: // that one may have been blocked
 		return min(q.quickest, grace/4)
+	case stopping:
+		return q.quickest
 	}
 	return min(q.quickest, grace-grace/4)
 }
