@@ -216,7 +216,11 @@ func (c *committer) finish(ctx context.Context, l *lane, units []*txUnit) verdic
 	if err != nil {
 		return fateRolledBack.because(err)
 	}
-	return l.commit(ctx, slices.ContainsFunc(units, (*txUnit).mayFailLate))
+	mayFailLate := slices.ContainsFunc(units, (*txUnit).mayFailLate)
+	if mayFailLate && c.accept != nil {
+		return l.commitAwaitingRejection(ctx)
+	}
+	return l.commit(ctx, mayFailLate)
 }
 
 // growAfter is the number of commits after which the limit for a destination with little room is doubled.

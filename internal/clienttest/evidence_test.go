@@ -227,6 +227,49 @@ func TestCommitThatClassicRejectsMayBeStored(t *testing.T) {
 	})
 }
 
+// The broker closes the consumer's link while the first commit of a schedule waits for its answer.
+func TestAnswerToScheduleAfterLinkIsClosed(t *testing.T) {
+	type row struct {
+		answer  []byte
+		after   time.Duration
+		handled int
+		settled []bool // whether each call of Settled reports a success
+	}
+	rejection := classicRejection("STORE COMMIT FAILED: Transaction rolled back")
+	withTxRigs(t, map[string]row{
+		"a rejection gives the input up":  {rejection, 500 * time.Millisecond, 1, []bool{false}},
+		"a success is not trusted":        {amqptest.Accepted(), 500 * time.Millisecond, 1, nil},
+		"a slow answer is not waited for": {rejection, 5 * time.Second, 2, []bool{true}},
+	}, func(t *testing.T, g *rig, row row) {
+		var answered atomic.Bool
+		g.broker.Product, g.options.AssumeScheduler = "ActiveMQ", true
+		g.broker.Commit = func([][]byte) []byte {
+			if answered.Swap(true) {
+				return amqptest.Accepted()
+			}
+			return row.answer
+		}
+		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
+			return stallingConn{g.broker.Dial(), discharge, row.after, new(atomic.Bool)}, nil
+		}
+		g.dial()
+		g.publish("queue://q", "x")
+		time.AfterFunc(100*time.Millisecond, func() { g.broker.Detach("queue://q") })
+		var settled []bool
+		o := deadAfter(5)
+		o.Settled = func(_ amqpjms.View, err error) { settled = append(settled, err == nil) }
+		require.NoError(t, <-g.consumeTx(o, func(_ context.Context, tx *amqpjms.Tx, _ amqpjms.View) error {
+			m := amqpjms.NewText("x")
+			m.Properties = []amqpjms.Entry{{Name: "AMQ_SCHEDULED_PERIOD", Value: 60_000}}
+			_, err := tx.Send(toQueue("out"), m)
+			return err
+		}))
+		assert.Len(t, g.calls(), row.handled, "calls of the handler")
+		assert.Equal(t, row.settled, settled)
+		assert.Empty(t, g.queued("queue://q"))
+	})
+}
+
 func sendBoth(tx *amqpjms.Tx, first, second string) error {
 	if err := sending(first, "out")(tx); err != nil {
 		return err

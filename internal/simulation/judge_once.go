@@ -36,8 +36,8 @@ func (w *world) judgeArrival(q *queue, m *message) {
 }
 
 // isSplitTwice reports whether a job has committed an input again on the connection on which the
-// scheduler had rejected that. If the broker closes the input's link in between, either the scheduler's
-// rejection or the job's is lost.
+// scheduler had rejected that. If the broker closes the input's link in between, the job's rejection
+// can be lost, and so can the scheduler's if it is slow.
 func (m *message) isSplitTwice() bool {
 	n := len(m.splitFor) - 1
 	last := m.splitFor[n]
