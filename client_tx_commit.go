@@ -217,10 +217,15 @@ func (c *committer) finish(ctx context.Context, l *lane, units []*txUnit) verdic
 		return fateRolledBack.because(err)
 	}
 	mayFailLate := slices.ContainsFunc(units, (*txUnit).mayFailLate)
-	if mayFailLate && c.accept != nil {
-		return l.commitAwaitingRejection(ctx)
+	v := l.commit(ctx, mayFailLate)
+	if mayFailLate && c.accept != nil && v.fate == fateUnknown && ctx.Err() != nil {
+		// The input's link has ended. Unless the next run knows of a rejection, it repeats the stored outputs. Any other
+		// answer proves nothing, since the commit may have missed the input.
+		if err := l.lateRejection(c.stopping); err != nil {
+			return fateUnknown.because(errCommitRefused.mark(err)).in("commit")
+		}
 	}
-	return l.commit(ctx, mayFailLate)
+	return v
 }
 
 // growAfter is the number of commits after which the limit for a destination with little room is doubled.

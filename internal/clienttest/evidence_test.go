@@ -230,16 +230,19 @@ func TestCommitThatClassicRejectsMayBeStored(t *testing.T) {
 // The broker closes the consumer's link while the first commit of a schedule waits for its answer.
 func TestAnswerToScheduleAfterLinkIsClosed(t *testing.T) {
 	type row struct {
-		answer  []byte
-		after   time.Duration
-		handled int
-		settled []bool // whether each call of Settled reports a success
+		answer      []byte
+		after, stop time.Duration
+		handled     int
+		settled     []bool // whether each call of Settled reports a success
 	}
-	rejection := classicRejection("STORE COMMIT FAILED: Transaction rolled back")
+	const soon = 500 * time.Millisecond
+	stored := classicRejection("STORE COMMIT FAILED: Transaction rolled back")
 	withTxRigs(t, map[string]row{
-		"a rejection gives the input up":  {rejection, 500 * time.Millisecond, 1, []bool{false}},
-		"a success is not trusted":        {amqptest.Accepted(), 500 * time.Millisecond, 1, nil},
-		"a slow answer is not waited for": {rejection, 5 * time.Second, 2, []bool{true}},
+		"a rejection by the store gives the input up": {stored, soon, time.Hour, 1, []bool{false}},
+		"another rejection may be the link's fault":   {classicRejection("COMMIT FAILED: Transaction rolled back"), soon, time.Hour, 2, []bool{true}},
+		"a success is not trusted":                    {amqptest.Accepted(), soon, time.Hour, 1, nil},
+		"a slow answer is not waited for":             {stored, 5 * time.Second, time.Hour, 2, []bool{true}},
+		"a stop does not wait":                        {stored, 5 * time.Second, 200 * time.Millisecond, 1, nil},
 	}, func(t *testing.T, g *rig, row row) {
 		var answered atomic.Bool
 		g.broker.Product, g.options.AssumeScheduler = "ActiveMQ", true
@@ -258,16 +261,36 @@ func TestAnswerToScheduleAfterLinkIsClosed(t *testing.T) {
 		var settled []bool
 		o := deadAfter(5)
 		o.Settled = func(_ amqpjms.View, err error) { settled = append(settled, err == nil) }
-		require.NoError(t, <-g.consumeTx(o, func(_ context.Context, tx *amqpjms.Tx, _ amqpjms.View) error {
-			m := amqpjms.NewText("x")
-			m.Properties = []amqpjms.Entry{{Name: "AMQ_SCHEDULED_PERIOD", Value: 60_000}}
-			_, err := tx.Send(toQueue("out"), m)
-			return err
+		o.Grace = soon
+		defer time.Sleep(row.after) // to close the Client during the stall would stop the clock
+		handled := 0
+		require.NoError(t, g.ConsumeTx(g.within(row.stop), fromQueue("q"), &o, func(_ context.Context, tx *amqpjms.Tx, _ amqpjms.View) error {
+			handled++
+			return sendSchedule(tx)
 		}))
-		assert.Len(t, g.calls(), row.handled, "calls of the handler")
+		assert.Equal(t, row.handled, handled, "calls of the handler")
 		assert.Equal(t, row.settled, settled)
-		assert.Empty(t, g.queued("queue://q"))
 	})
+}
+
+func TestTransactWithScheduleEndsAtItsDeadline(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		g.broker.Product, g.options.AssumeScheduler = "ActiveMQ", true
+		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
+			return stallingConn{g.broker.Dial(), discharge, 5 * time.Second, new(atomic.Bool)}, nil
+		}
+		g.dial()
+		start := time.Now()
+		assert.ErrorIs(t, g.Transact(g.within(time.Second), sendSchedule), amqpjms.ErrOutcomeUnknown)
+		assert.Equal(t, time.Second, time.Since(start))
+	})
+}
+
+func sendSchedule(tx *amqpjms.Tx) error {
+	m := amqpjms.NewText("x")
+	m.Properties = []amqpjms.Entry{{Name: "AMQ_SCHEDULED_PERIOD", Value: 60_000}}
+	_, err := tx.Send(toQueue("out"), m)
+	return err
 }
 
 func sendBoth(tx *amqpjms.Tx, first, second string) error {

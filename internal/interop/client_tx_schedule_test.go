@@ -34,6 +34,7 @@ func TestTxWithScheduleThatFailsAfterCommit(t *testing.T) {
 	})
 	assert.ErrorIs(t, err, amqpjms.ErrOutcomeUnknown)
 	assert.NotErrorIs(t, err, amqpjms.ErrNotSent)
+	assert.ErrorContains(t, err, "STORE COMMIT FAILED", "the words by which ConsumeTx knows this rejection once its link is closed")
 
 	const count, bad = 40, "30"
 	s.backlog(t, in, count)

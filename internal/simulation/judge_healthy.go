@@ -14,7 +14,7 @@ func (w *world) judgeGivenUp(j *job, m *message) {
 	hasCause := func(o *message) bool { return o.isUnwanted() || w.wasCrowded(o, j.client) }
 	switch {
 	case m.doomed:
-	case w.allows(scheduleIsGivenUp, hasSchedule(m.outputs) && len(m.splitFor) > 0):
+	case w.allows(scheduleIsGivenUp, hasSchedule(m.outputs) && (len(m.splitFor) > 0 || m.missedCommits > m.missedDeadLetters)):
 	case m.to.attempts > 0 && slices.ContainsFunc(m.outputs, hasCause):
 	default:
 		w.fail(healthyIsKept, m, "%s is given up after %d failures of its handler, and the broker has refused none of its outputs", m.label, m.failed)
