@@ -41,6 +41,7 @@ type committer struct {
 	client       *Client
 	conn         *connection
 	stopping     context.Context // of ConsumeTx, which then waits only briefly for sessions; nil for Transact
+	grace        time.Duration   // of ConsumeTx
 	accept       acceptor        // nil for Transact
 	destinations map[Destination]backpressure
 }
@@ -221,7 +222,7 @@ func (c *committer) finish(ctx context.Context, l *lane, units []*txUnit) verdic
 	if mayFailLate && c.accept != nil && v.fate == fateUnknown && ctx.Err() != nil {
 		// The input's link has ended. Unless the next run knows of a rejection, it repeats the stored outputs. Any other
 		// answer proves nothing, since the commit may have missed the input.
-		if err := l.lateRejection(c.stopping); err != nil {
+		if err := l.lateRejection(c.stopping, min(time.Second, c.grace/2)); err != nil {
 			return fateUnknown.because(errCommitRefused.mark(err)).in("commit")
 		}
 	}

@@ -2,6 +2,7 @@ package clienttest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"net"
 	"strings"
@@ -230,19 +231,22 @@ func TestCommitThatClassicRejectsMayBeStored(t *testing.T) {
 // The broker closes the consumer's link while the first commit of a schedule waits for its answer.
 func TestAnswerToScheduleAfterLinkIsClosed(t *testing.T) {
 	type row struct {
-		answer      []byte
-		after, stop time.Duration
-		handled     int
-		settled     []bool // whether each call of Settled reports a success
+		answer             []byte
+		after, stop, grace time.Duration
+		plain              bool // the output has no schedule, and the input only one attempt
+		handled            int
+		settled            []bool // whether each call of Settled reports a success
 	}
-	const soon = 500 * time.Millisecond
-	stored := classicRejection("STORE COMMIT FAILED: Transaction rolled back")
+	const ms, soon, late = time.Millisecond, 500 * time.Millisecond, 5 * time.Second
+	stored, other := classicRejection("STORE COMMIT FAILED: Transaction rolled back"), classicRejection("COMMIT FAILED: Transaction rolled back")
 	withTxRigs(t, map[string]row{
-		"a rejection by the store gives the input up": {stored, soon, time.Hour, 1, []bool{false}},
-		"another rejection may be the link's fault":   {classicRejection("COMMIT FAILED: Transaction rolled back"), soon, time.Hour, 2, []bool{true}},
-		"a success is not trusted":                    {amqptest.Accepted(), soon, time.Hour, 1, nil},
-		"a slow answer is not waited for":             {stored, 5 * time.Second, time.Hour, 2, []bool{true}},
-		"a stop does not wait":                        {stored, 5 * time.Second, 200 * time.Millisecond, 1, nil},
+		"a rejection by the store gives the input up": {answer: stored, after: soon, handled: 1, settled: []bool{false}},
+		"another rejection may be the link's fault":   {answer: other, after: soon, handled: 2, settled: []bool{true}},
+		"without a schedule no rejection counts":      {answer: stored, after: soon, plain: true, handled: 2, settled: []bool{true}},
+		"a success is not trusted":                    {answer: amqptest.Accepted(), after: soon, handled: 1},
+		"a slow answer is not waited for":             {answer: stored, after: late, handled: 2, settled: []bool{true}},
+		"a stop does not wait":                        {answer: stored, after: late, stop: 10 * ms, grace: 110 * ms, handled: 1},
+		"the wait ends within Grace":                  {answer: stored, after: late, stop: 800 * ms, grace: 500 * ms, handled: 1},
 	}, func(t *testing.T, g *rig, row row) {
 		var answered atomic.Bool
 		g.broker.Product, g.options.AssumeScheduler = "ActiveMQ", true
@@ -261,12 +265,16 @@ func TestAnswerToScheduleAfterLinkIsClosed(t *testing.T) {
 		var settled []bool
 		o := deadAfter(5)
 		o.Settled = func(_ amqpjms.View, err error) { settled = append(settled, err == nil) }
-		o.Grace = soon
+		o.Grace = row.grace
+		send := sendSchedule
+		if row.plain {
+			o.Attempts, send = 1, sending("x", "out")
+		}
 		defer time.Sleep(row.after) // to close the Client during the stall would stop the clock
 		handled := 0
-		require.NoError(t, g.ConsumeTx(g.within(row.stop), fromQueue("q"), &o, func(_ context.Context, tx *amqpjms.Tx, _ amqpjms.View) error {
+		require.NoError(t, g.ConsumeTx(g.within(cmp.Or(row.stop, time.Hour)), fromQueue("q"), &o, func(_ context.Context, tx *amqpjms.Tx, _ amqpjms.View) error {
 			handled++
-			return sendSchedule(tx)
+			return send(tx)
 		}))
 		assert.Equal(t, row.handled, handled, "calls of the handler")
 		assert.Equal(t, row.settled, settled)
