@@ -243,3 +243,16 @@ func (m *RawMessage) waits(s spelling, now int64) bool {
 	}
 	return m.endOf(s, v, now) > now
 }
+
+// runsScheduleOf reports whether the peer's scheduler starts a schedule in its own spelling when an encoded message
+// arrives. That includes an AMQ_SCHEDULED_DELAY that is over, since the peer counts it from the arrival.
+func (p *Peer) runsScheduleOf(encoded []byte) (runs bool) {
+	var m RawMessage
+	if m.Parse(encoded) != nil || m.isKnownJob(p) {
+		return false
+	}
+	m.eachRequest(p, 0, func(r hold) {
+		runs = runs || r.timing == timingIfScheduler && (r.form == DelayUnset || r.form == DelayProperty)
+	})
+	return runs
+}

@@ -17,9 +17,10 @@ type sendChecks struct {
 	probes    bool // delays need a test of the scheduler
 	scheduler lazy[bool]
 
-	warnedOfForm, warnedOfTopic sync.Once  // see warnOfDelay
-	warnedOfFaults              sync.Map   // a set of *fault; see checkFaults
-	warnedOfUnit                *sync.Once // for all connections of the Client
+	warnedOfForm   sync.Once  // see warnOfDelay
+	warned         sync.Map   // a set of texts; see warnOnce
+	warnedOfFaults sync.Map   // a set of *fault; see checkFaults
+	warnedOfUnit   *sync.Once // for all connections of the Client
 }
 
 // An encoder checks a message for a connection, and appends it to dst.
@@ -31,27 +32,6 @@ func messageEncoder(ctx context.Context, p Producer, m *Message, now time.Time, 
 		dst, *s, err = k.encode(ctx, dst, p, m, now)
 		return dst, err
 	}
-}
-
-// forwardEncoder returns an encoder for a received message that is forwarded.
-func forwardEncoder(ctx context.Context, to Destination, v View) encoder {
-	return func(k *connection, dst []byte) ([]byte, error) {
-		b, s, err := k.composeForward(dst, to, v)
-		if err == nil {
-			err = k.check(ctx, b[len(dst):], s)
-		}
-		if err != nil {
-			return dst, err
-		}
-		return b, nil
-	}
-}
-
-// composeForward appends a received message as it is forwarded now, without the checks of what the broker would do.
-func (k *connection) composeForward(dst []byte, to Destination, v View) ([]byte, sending, error) {
-	s := sending{to: to, now: time.Now(), form: forwardedForm(k.peer.Delay), forwarded: true}
-	b, err := v.appendForward(dst, k.peer, &k.detected, to, s.now)
-	return b, s, withClientPeer(err, "(Forwarder.To)")
 }
 
 // encode appends m to dst as p sends it to the connection's peer. It refuses a message that the broker cannot
@@ -76,9 +56,7 @@ func (k *connection) compose(dst []byte, p Producer, m *Message, now time.Time, 
 	case m.More != 0:
 		return dst, Stamp{}, invalid("rest of the body (Message.More)", strconv.Itoa(m.More), "a Client sends whole messages")
 	}
-	if belowMillisecond(p.TimeToLive) || belowMillisecond(p.DeliveryDelay) {
-		k.warnOfUnit(&p)
-	}
+	k.warnOfUnit(p.Destination, p.TimeToLive, p.DeliveryDelay)
 	p.Peer = k.peer
 	s, err := p.Stamp(now, id)
 	if err != nil {
@@ -127,8 +105,11 @@ func (k *connection) check(ctx context.Context, encoded []byte, s sending) error
 	k.warnOfDelay(&m, h, s.to)
 	needsScheduler := h.timing == timingIfScheduler || h.fault != nil
 	if k.probes && needsScheduler && (h.form != DelayUnset || !s.forwarded) { // Forward passes schedules on
-		return k.checkScheduler(ctx)
+		if err := k.checkScheduler(ctx); err != nil {
+			return err
+		}
 	}
+	k.warnOfDelayedGroup(&m, h, s.to)
 	return nil
 }
 
@@ -162,11 +143,14 @@ func (k *connection) isIdentified() bool {
 
 func belowMillisecond(d time.Duration) bool { return 0 < d && d < time.Millisecond }
 
-// warnOfUnit logs, once, a producer whose durations were probably meant as milliseconds.
-func (k *connection) warnOfUnit(p *Producer) {
+// warnOfUnit logs, once, durations that were probably meant as milliseconds.
+func (k *connection) warnOfUnit(to Destination, ttl, delay time.Duration) {
+	if !belowMillisecond(ttl) && !belowMillisecond(delay) {
+		return
+	}
 	k.warnedOfUnit.Do(func() {
 		k.log.Warn("amqpjms: a time to live or delay below 1 ms is sent as 1 ms: a time.Duration counts nanoseconds, in JSON too",
-			"destination", quoteDestination(p.Destination), "ttl", p.TimeToLive, "delay", p.DeliveryDelay)
+			"destination", quoteDestination(to), "ttl", ttl, "delay", delay)
 	})
 }
 
@@ -246,10 +230,29 @@ func (k *connection) warnOfDelay(m *RawMessage, h hold, to Destination) {
 				"or set ClientOptions.AssumeScheduler if a plugin serves it", "address", k.address, "product", k.detected.Product, "form", h.form.String())
 		})
 	case k.detected.dropsDelayed(to) && (h.timing == timingHeld || m.waits(spelling{annotationNotBefore, false}, 0)): // even a past time
-		k.warnedOfTopic.Do(func() {
-			k.log.Warn("amqpjms: Broker-J discards delayed messages to a topic unless its context variable queue.holdOnPublishEnabled is true: "+
-				"set that, and then ClientOptions.AssumeScheduler", "address", k.address, "destination", quoteDestination(to))
-		})
+		k.warnOnce(to, "amqpjms: Broker-J discards delayed messages to a topic unless its context variable queue.holdOnPublishEnabled is true: "+
+			"set that, and then ClientOptions.AssumeScheduler")
+	}
+}
+
+// warnOfDelayedGroup logs a message of a group that the broker will hold back, and may then deliver out of order.
+func (k *connection) warnOfDelayedGroup(m *RawMessage, h hold, to Destination) {
+	if !h.mayBeHeld() || !k.detected.reordersDelayed() {
+		return
+	}
+	if _, grouped, _ := m.text(FieldGroupID); grouped {
+		k.warnOnce(to, "amqpjms: the broker can reorder the delayed messages of a group: if their order matters, send them without a delay")
+	}
+}
+
+// warnOnce logs a warning about a message, unless the connection has already logged the same text.
+func (k *connection) warnOnce(to Destination, text string) {
+	if _, warned := k.warned.Load(text); warned { // unlike LoadOrStore, this does not allocate
+		return
+	}
+	_, warned := k.warned.LoadOrStore(text, nil)
+	if !warned {
+		k.log.Warn(text, "address", k.address, "destination", quoteDestination(to))
 	}
 }
 

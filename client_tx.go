@@ -191,9 +191,18 @@ func (tx *Tx) Reply(request View, m *Message) error {
 
 // Forward adds a received message to the transaction, by the rules of [Client.Forward].
 func (tx *Tx) Forward(to Destination, v View) error {
+	return tx.add(to, v.leastSize(), func(k *connection) (output, error) { return k.composeForward(nil, to, v) })
+}
+
+// Resend adds a received message to the transaction, by the rules of [Client.Resend]. The options count
+// from this call, not from the commit, and it is this call that checks the expiration.
+func (tx *Tx) Resend(to Destination, v View, o *ResendOptions) error {
 	return tx.add(to, v.leastSize(), func(k *connection) (output, error) {
-		encoded, s, err := k.composeForward(nil, to, v)
-		return output{sending: s, encoded: encoded}, err
+		r, err := resendNow(to, v, o)
+		if err != nil {
+			return output{}, err
+		}
+		return k.composeResend(nil, &r)
 	})
 }
 

@@ -137,10 +137,7 @@ func (p Producer) Stamp(now time.Time, id ID) (Stamp, error) {
 	if err != nil {
 		return Stamp{}, setBy("Producer.TimeToLive", err)
 	}
-	s.Header.TTL = headerTTL(ttl)
-	if p.Peer.CapTTL {
-		s.Header.TTL = headerTTL(min(ttl, math.MaxUint32))
-	}
+	s.Header.TTL = p.Peer.ttl(ttl)
 	if override, ok := p.WireTTL.Get(); ok {
 		ttl := int64(override)
 		if 0 < ttl && ttl < s.DeliveryDelay {
@@ -149,6 +146,14 @@ func (p Producer) Stamp(now time.Time, id ID) (Stamp, error) {
 		s.Header.TTL = headerTTL(ttl)
 	}
 	return s, nil
+}
+
+// ttl returns the header's ttl for a time to live in milliseconds.
+func (p *Peer) ttl(ms int64) Opt[uint32] {
+	if p.CapTTL {
+		ms = min(ms, math.MaxUint32)
+	}
+	return headerTTL(ms)
 }
 
 // tooShort returns the error for a message that expires before its delivery.

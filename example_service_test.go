@@ -468,7 +468,7 @@ func ExampleClient_Consume_deadLetters() {
 
 // Once their cause is fixed, dead letters are sent back. Each leaves its queue only when the broker
 // has the copy.
-func ExampleClient_Forward() {
+func ExampleClient_Resend() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	broker := amqpjmstest.NewBroker() // stands in for a real one
@@ -483,7 +483,7 @@ func ExampleClient_Forward() {
 
 	dead := amqpjms.Consumer{Destination: amqpjms.Queue.Named("orders.dead")}
 	err = client.Consume(ctx, dead, nil, func(ctx context.Context, letter amqpjms.View) error {
-		return client.Forward(ctx, amqpjms.Queue.Named("orders"), letter)
+		return client.Resend(ctx, amqpjms.Queue.Named("orders"), letter, &amqpjms.ResendOptions{NoExpiration: true})
 	})
 	if err != nil {
 		log.Print(err)

@@ -44,8 +44,16 @@ func (f *Forwarder) delay(d *delays, now time.Time) (DelayRequest, error) {
 		return DelayRequest{}, nil
 	}
 	request, err := d.request(Opt[int64]{})
-	if err != nil || request.Form == DelayUnset {
+	if err != nil {
 		return DelayRequest{}, err
+	}
+	return f.inNextForm(request, now)
+}
+
+// inNextForm returns a request in the next peer's form, or an error if that peer would deliver too early.
+func (f *Forwarder) inNextForm(request DelayRequest, now time.Time) (DelayRequest, error) {
+	if request.Form == DelayUnset {
+		return DelayRequest{}, nil
 	}
 	if f.To.Delay == DelayNone && !request.Due(now) {
 		return DelayRequest{}, &ValueError{What: "delivery time", Value: strconv.FormatInt(request.Time, 10),
@@ -125,12 +133,19 @@ func (f *Forwarder) appendFor(broker *Peer, dst, msg []byte, now time.Time) ([]b
 			c.Annotations = append(nulls, c.Annotations...)
 		}
 	}
-	if f.To.NoNullBody {
-		c.Annotations = f.removeNullBody(&m, c.Annotations)
-	} else if broker.needsBody() {
-		c.Annotations = f.addBody(&m, c.Annotations)
-	}
+	c.Annotations = f.adaptEncodedBody(broker, &m, c.Annotations)
 	return c.appendTo(dst, &m)
+}
+
+// adaptEncodedBody is adaptEmptyBody for an encoded message. It appends the annotation that keeps the kind.
+func (f *Forwarder) adaptEncodedBody(broker *Peer, m *RawMessage, annotations []Entry) []Entry {
+	switch {
+	case f.To.NoNullBody:
+		return f.removeNullBody(m, annotations)
+	case broker.needsBody():
+		return f.addBody(m, annotations)
+	}
+	return annotations
 }
 
 // removeNullBody is adaptEmptyBody for an encoded null. It appends the annotation that keeps the kind.
@@ -280,20 +295,13 @@ const (
 // appendForward appends the message as it is forwarded to a destination of a peer, which was detected as broker.
 // The time since its receipt counts against its ttl [amqp 3.2.1].
 func (v View) appendForward(dst []byte, peer Peer, broker *Peer, to Destination, now time.Time) ([]byte, error) {
-	f := Forwarder{From: v.from().peer, To: peer, NodeDefault: v.from().nodeDefault}
-	f.To.Delay = cmp.Or(peer.Delay, DelayNone) // refuse a delay that the peer might ignore
+	f := v.forwarder(peer)
 	var encoded []byte
 	var err error
-	switch {
-	case v.raw != nil:
+	if v.raw != nil {
 		encoded, err = f.appendFor(broker, nil, v.Encoded(), now)
-	case v.Message == nil:
-		err = invalid("view", "zero", "want a received message")
-	default:
-		v.Message, err = f.forwardFor(broker, v.Message, now)
-		if err == nil {
-			encoded, err = v.Message.MarshalBinary()
-		}
+	} else {
+		encoded, err = f.marshalFor(broker, v.Message, now)
 	}
 	var m RawMessage
 	if err := cmp.Or(err, m.Parse(encoded)); err != nil {
@@ -305,6 +313,24 @@ func (v View) appendForward(dst []byte, peer Peer, broker *Peer, to Destination,
 		c.Header = Some(lowered)
 	}
 	return m.appendRedirected(dst, c, peer, to, wasRedirected)
+}
+
+// forwarder returns the Forwarder with which a Client passes the message on to a peer.
+func (v View) forwarder(peer Peer) Forwarder {
+	peer.Delay = cmp.Or(peer.Delay, DelayNone) // refuse a delay that the peer might ignore
+	return Forwarder{From: v.from().peer, To: peer, NodeDefault: v.from().nodeDefault}
+}
+
+// marshalFor forwards and encodes the Message of a View.
+func (f *Forwarder) marshalFor(broker *Peer, m *amqp.Message, now time.Time) ([]byte, error) {
+	if m == nil {
+		return nil, invalid("view", "zero", "want a received message")
+	}
+	m, err := f.forwardFor(broker, m, now)
+	if err != nil {
+		return nil, err
+	}
+	return m.MarshalBinary()
 }
 
 // withDelayAdvice makes the error for a relative delay without a creation-time say how to pass the message on.
@@ -349,7 +375,7 @@ func (m *RawMessage) timeless(nodeDefault DeliveryMode, properties []Entry) Chan
 	header := m.Header.forwarded(nodeDefault)
 	header.TTL = Opt[uint32]{}
 	for name := range m.applicationProperties {
-		if strings.HasPrefix(name, "AMQ_SCHEDULED_") { // the delay, and the rest of Classic's schedule
+		if strings.HasPrefix(name, prefixSchedule) { // the delay, and the rest of Classic's schedule
 			properties = append(properties, Entry{Name: name})
 		}
 	}
@@ -360,15 +386,26 @@ func (m *RawMessage) timeless(nodeDefault DeliveryMode, properties []Entry) Chan
 // appendRedirected appends the message with a change and a new destination, and without what its
 // history outdates.
 func (m *RawMessage) appendRedirected(dst []byte, c Change, peer Peer, to Destination, h history) ([]byte, error) {
-	address, err := peer.Address(to)
+	c, fields, err := m.redirect(c, peer, to, h)
 	if err != nil {
 		return dst, err
 	}
-	var fields [propertiesFields]RawValue
+	return m.appendChanged(dst, c, &fields)
+}
+
+// rawFields holds the encoded fields of a properties section. A nil field is absent.
+type rawFields [propertiesFields]RawValue
+
+// redirect returns the change and the fields that appendRedirected writes.
+func (m *RawMessage) redirect(c Change, peer Peer, to Destination, h history) (_ Change, fields rawFields, _ error) {
+	address, err := peer.Address(to)
+	if err != nil {
+		return Change{}, rawFields{}, err
+	}
 	for f := range fields {
 		fields[f], err = m.Property(PropertiesField(f))
 		if err != nil {
-			return dst, err
+			return Change{}, rawFields{}, err
 		}
 	}
 	fields[FieldTo] = wire.AppendString(nil, address)
@@ -383,9 +420,14 @@ func (m *RawMessage) appendRedirected(dst []byte, c Change, peer Peer, to Destin
 	}
 	c.Annotations = append(c.Annotations, Entry{AnnotationDestination, to.Kind.Annotation()}, Entry{Name: annotationToType}, Entry{Name: annotationStreamOffset})
 	c.Annotations, c.ApplicationProperties = m.appendOutdated(c.Annotations, c.ApplicationProperties, h)
-	redirected := *m
-	redirected.Properties = propertiesSection(fields[:])
-	return c.AppendTo(dst, &redirected)
+	return c, fields, nil
+}
+
+// appendChanged appends the message with a change, and with other fields.
+func (m *RawMessage) appendChanged(dst []byte, c Change, fields *rawFields) ([]byte, error) {
+	changed := *m
+	changed.Properties = propertiesSection(fields[:])
+	return c.AppendTo(dst, &changed)
 }
 
 // propertiesSection returns a properties section with encoded fields, of which nil ones are absent.

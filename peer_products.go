@@ -145,6 +145,17 @@ func (p *Peer) dropsDelayed(to Destination) bool {
 	return p.Product == productBrokerJ && to.Kind.IsTopic()
 }
 
+// reordersDelayed reports whether the peer often delivers the delayed messages of a group out of order.
+func (p *Peer) reordersDelayed() bool {
+	return p.Product == productArtemis || p.Product == productActiveMQ
+}
+
+// keepsSchedules reports whether the peer leaves a schedule that it has run on the messages that it delivers.
+func (p *Peer) keepsSchedules() bool { return p.Product == productActiveMQ }
+
+// mayDropKnownID reports whether the peer can be set to accept and drop a message whose id it has seen.
+func (p *Peer) mayDropKnownID() bool { return p.Product == productServiceBus }
+
 // takesPastTimeForDelay reports whether the peer treats any number in x-opt-delivery-time as a delay, which
 // its queues by default refuse and its topics discard. It does not read a timestamp there.
 func (p *Peer) takesPastTimeForDelay() bool { return p.Product == productBrokerJ }
@@ -205,6 +216,7 @@ func (s spelling) form() DelayForm {
 }
 
 const (
+	prefixSchedule      = "AMQ_SCHEDULED_"          // of the properties that Classic's scheduler reads
 	annotationNotBefore = "x-qpid-not-valid-before" // Broker-J's own spelling of a delivery time
 	nameRabbitDelay     = "x-delay"                 // an annotation or property for a plugin of RabbitMQ
 )
@@ -227,7 +239,7 @@ func (p *Peer) mayRead(s spelling, t wire.Type) bool {
 func (p *Peer) servesSchedule(s spelling) bool {
 	switch {
 	case p.Product == productActiveMQ && s.property:
-		return strings.HasPrefix(s.name, "AMQ_SCHEDULED_")
+		return strings.HasPrefix(s.name, prefixSchedule)
 	case p.Product == productActiveMQ:
 		return strings.HasPrefix(s.name, "x-opt-")
 	}

@@ -23,7 +23,7 @@ import (
 // docs/libraries.md lists what else Append does not restore.
 //
 // The Message keeps what brokers route and deduplicate by, such as Artemis's _AMQ_DUPL_ID. To pass a
-// message on to another destination, use [Client.Forward], which removes that. If you make several
+// message on to another destination, use [Client.Resend], which removes that. If you make several
 // messages from the parts, give each a new Stamp, or a consumer may drop them as duplicates.
 func (v View) Parts() (s Stamp, m Message, err error) {
 	from := v.from()

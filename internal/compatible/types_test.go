@@ -166,6 +166,10 @@ func embedders() []any {
 			Own int
 		}{},
 		struct {
+			amqpjms.ResendOptions
+			Own int
+		}{},
+		struct {
 			amqpjms.Selector
 			Own int
 		}{},

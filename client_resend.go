@@ -1,0 +1,99 @@
+package amqpjms
+
+import (
+	"cmp"
+	"context"
+	"time"
+)
+
+// Resend sends a received message again: to retry it later, to replay a dead letter, or to pass it to another
+// broker. JMS reads the same message there, apart from its destination, its delivery count and the options,
+// which may be nil. The delivery time and the expiration keep their instants. A schedule, such as
+// AMQ_SCHEDULED_CRON, is removed so that it does not run twice, as is all that [Client.Forward] removes. At
+// another product, a named reply-to means the queue or topic of that name there.
+//
+// Errors are the same as for [Client.Send], and none matches [ErrPermanent]. An error also matches [ErrExpired]
+// if the message has expired, or would before it is due. It matches [ErrUnsupported] if the broker cannot delay
+// the message, or is another product at which the reply-to cannot work. docs/resending.md has recipes.
+func (c *Client) Resend(ctx context.Context, to Destination, v View, o *ResendOptions) error {
+	r, err := resendNow(to, v, o)
+	if err != nil {
+		return c.record(to, fateUnsent.because(err))
+	}
+	return c.passOn(ctx, to, func(k *connection, dst []byte) (output, error) { return k.composeResend(dst, &r) })
+}
+
+// Forward sends a received message to a destination by the rules of [Forwarder.Append]. The message keeps its
+// id, expiration, properties and body. Forward removes whatever would make the broker drop, misroute or
+// refuse the message, such as Artemis's id for duplicate detection. The time since the message was received
+// is deducted from its ttl, as by [Header.LowerTTL]. Errors are the same as for [Client.Send].
+//
+// Most programs want [Client.Resend]. Forward only logs a warning if the message has expired, if its reply-to
+// cannot work at the next broker, or if its schedule will run again.
+func (c *Client) Forward(ctx context.Context, to Destination, v View) error {
+	return c.passOn(ctx, to, func(k *connection, dst []byte) (output, error) { return k.composeForward(dst, to, v) })
+}
+
+// passOn checks and sends the message that compose appends to dst.
+func (c *Client) passOn(ctx context.Context, to Destination, compose func(k *connection, dst []byte) (output, error)) error {
+	v := c.send(ctx, to, func(k *connection, dst []byte) ([]byte, error) {
+		o, err := compose(k, dst)
+		if err == nil {
+			err = k.check(ctx, o.encoded[len(dst):], o.sending)
+		}
+		if err != nil {
+			return dst, err
+		}
+		return o.encoded, nil
+	})
+	return c.record(to, c.published(ctx, to, v))
+}
+
+// forwarding returns what the checks know of a received message that is passed on now.
+func (k *connection) forwarding(to Destination) sending {
+	return sending{to: to, now: time.Now(), form: forwardedForm(k.peer.Delay), forwarded: true}
+}
+
+// resendNow is newResend for a call of the Client, which takes more types of properties.
+func resendNow(to Destination, v View, o *ResendOptions) (resend, error) {
+	options := *cmp.Or(o, &ResendOptions{})
+	options.Properties = withJMSTypes(options.Properties)
+	r, err := newResend(to, v, options, time.Now())
+	return r, withConvertedTypes(err)
+}
+
+// composeResend appends a received message as it is sent again now, without the checks of what the broker would do.
+func (k *connection) composeResend(dst []byte, r *resend) (output, error) {
+	k.warnOfUnit(r.to, r.TimeToLive, r.DeliveryDelay)
+	s := k.forwarding(r.to)
+	b, err := r.appendTo(dst, k.peer, &k.detected, s.now)
+	if err != nil {
+		return output{}, withClientPeer(err, "(Forwarder.To)")
+	}
+	if k.mayHave((*Peer).mayDropKnownID) && r.keepsID() {
+		k.warnOnce(r.to, "amqpjms: Resend keeps the message's id, so Service Bus drops the message if duplicate detection has seen that id: "+
+			"for a retry or replay, set ResendOptions.MessageID")
+	}
+	return output{sending: s, encoded: b}, nil
+}
+
+// composeForward is like composeResend for a message that is forwarded. It warns of what Resend would have
+// corrected or refused.
+func (k *connection) composeForward(dst []byte, to Destination, v View) (output, error) {
+	s := k.forwarding(to)
+	b, err := v.appendForward(dst, k.peer, &k.detected, to, s.now)
+	if err != nil {
+		return output{}, withClientPeer(err, "(Forwarder.To)")
+	}
+	if v.expiresUndelivered(s.now) {
+		k.warnOnce(to, "amqpjms: a forwarded message has expired, or expires before it is due: use Resend, with ResendOptions.TimeToLive to renew it")
+	}
+	if v.losesReplyAt(&k.peer) {
+		k.warnOnce(to, "amqpjms: the reply-to of a forwarded message cannot work at this product: "+
+			"use Resend for a named reply-to, and Request and Reply for a temporary one")
+	}
+	if v.from().peer.keepsSchedules() && k.detected.keepsSchedules() && k.detected.runsScheduleOf(b[len(dst):]) {
+		k.warnOnce(to, "amqpjms: the broker's scheduler will run the schedule of a forwarded message again: use Resend, which removes it")
+	}
+	return output{sending: s, encoded: b}, nil
+}

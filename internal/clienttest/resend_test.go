@@ -1,0 +1,181 @@
+package clienttest
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/require"
+)
+
+// resendBothWays returns the errors of Client.Resend and Tx.Resend to the queue q.
+func (g *rig) resendBothWays(v amqpjms.View, o *amqpjms.ResendOptions) []error {
+	q := amqpjms.Queue.Named("q")
+	return []error{
+		g.Resend(g.within(time.Minute), q, v, o),
+		g.Transact(g.within(time.Minute), func(tx *amqpjms.Tx) error { return tx.Resend(q, v, o) }),
+	}
+}
+
+func TestResendAppliesIDAndProperties(t *testing.T) {
+	type row struct {
+		options *amqpjms.ResendOptions
+		id      any
+		want    map[string]any
+	}
+	withRigs(t, map[string]row{
+		"no options": {nil, uint64(7), map[string]any{"a-b": true, "__HDR_ARRIVAL": "0", "scheduledJobId": "mine"}},
+		"a new id removes OpenWire's": {&amqpjms.ResendOptions{MessageID: must(amqpjms.ParseID("ID:new"))},
+			"ID:new", map[string]any{"a-b": true, "scheduledJobId": "mine"}},
+		"properties apply last": {&amqpjms.ResendOptions{Properties: []amqpjms.Entry{
+			{Name: "_AMQ_DUPL_ID", Value: "new"}, {Name: "n", Value: 1}, {Name: "a-b"}, {Name: "c-d", Value: amqpjms.ValueOf("c-d", "x")},
+		}}, uint64(7), map[string]any{"_AMQ_DUPL_ID": "new", "n": int64(1), "c-d": "x", "__HDR_ARRIVAL": "0", "scheduledJobId": "mine"}},
+	}, func(t *testing.T, g *rig, row row) {
+		g.dial()
+		m := &amqp.Message{Value: "x", Properties: &amqp.MessageProperties{MessageID: uint64(7)},
+			ApplicationProperties: map[string]any{"a-b": true, "_AMQ_DUPL_ID": "old", "__HDR_ARRIVAL": "0", "scheduledJobId": "mine"}}
+		require.NoError(t, errors.Join(g.resendBothWays(viewAsReceived(m), row.options)...))
+		require.NoError(t, errors.Join(g.resendBothWays(amqpjms.View{Message: m}, row.options)...))
+		require.Len(t, g.stored("q"), 4)
+		for _, got := range g.stored("q") {
+			require.Equal(t, row.id, got.Properties.MessageID)
+			require.Equal(t, row.want, got.ApplicationProperties)
+		}
+		require.Len(t, m.ApplicationProperties, 4, "the received message does not change")
+	})
+}
+
+func TestResendRefuses(t *testing.T) {
+	type options = amqpjms.ResendOptions
+	set := func(name string, value any) options {
+		return options{Properties: []amqpjms.Entry{{Name: name, Value: value}}}
+	}
+	ofBytes := func(encoded string) amqpjms.View {
+		raw := new(amqpjms.RawMessage)
+		return amqpjms.Consumer{}.ViewRaw(must(raw, raw.Parse([]byte(encoded))), time.Now())
+	}
+	plain, past := viewAsReceived(&amqp.Message{Value: "x"}), time.UnixMilli(5)
+	type row struct {
+		view    amqpjms.View
+		options options
+		want    string
+	}
+	const expired = "has expired: to send it anyway, set a longer ResendOptions.TimeToLive"
+	withRigs(t, map[string]row{
+		"a negative delay":       {plain, options{DeliveryDelay: -1}, "negative (ResendOptions.DeliveryDelay)"},
+		"a negative ttl":         {plain, options{TimeToLive: -1}, "negative (ResendOptions.TimeToLive)"},
+		"a ttl below the delay":  {plain, options{TimeToLive: time.Second, DeliveryDelay: time.Minute}, "shorter than the delivery delay of 1m0s"},
+		"a ttl and none":         {plain, options{TimeToLive: time.Second, NoExpiration: true}, "conflicts with NoExpiration"},
+		"setting a field":        {plain, set("JMSXGroupID", amqpjms.ValueOf("", "g")), "a field of the message"},
+		"removing a field":       {plain, set("JMSPriority", nil), "a field of the message"},
+		"a schedule":             {plain, set("AMQ_SCHEDULED_DELAY", 5), "set ResendOptions.DeliveryDelay"},
+		"a type that JMS lacks":  {plain, set("wait", time.Second), `property "wait" of type time.Duration`},
+		"a name that Java hides": {plain, set("a-b", 1), "Java identifier"},
+		"a name twice":           {plain, options{Properties: []amqpjms.Entry{{Name: "a"}, {Name: "a", Value: 1}}}, "twice"},
+		"the zero View":          {amqpjms.View{}, options{}, "want a received message"},
+		"no bytes":               {ofBytes(""), options{}, "want a received message"},
+		"a truncated body":       {ofBytes("\x00\x53\x75\xa0\x05abc"), options{}, "unexpected EOF"},
+		"malformed properties":   {ofBytes("\x00\x53\x74\xc1\x05\x02\xa1\x01a\x3f"), options{}, "invalid format code 0x3f"},
+		"a malformed delay":      {viewAsReceived(&amqp.Message{Annotations: amqp.Annotations{"x-opt-delivery-time": "soon"}}), options{}, "x-opt-delivery-time"},
+		"an expired message":     {viewAsReceived(&amqp.Message{Properties: &amqp.MessageProperties{AbsoluteExpiryTime: &past}}), options{}, expired},
+	}, func(t *testing.T, g *rig, row row) {
+		g.dial()
+		for _, err := range g.resendBothWays(row.view, &row.options) {
+			requireFate(t, err, amqpjms.ErrNotSent)
+			require.ErrorContains(t, err, row.want)
+			require.NotErrorIs(t, err, amqpjms.ErrPermanent)
+			require.Equal(t, row.want == expired, errors.Is(err, amqpjms.ErrExpired))
+		}
+		require.Empty(t, g.stored("q"))
+	})
+}
+
+func TestResendRefusesIgnoredDelay(t *testing.T) {
+	type row struct{ product, want string }
+	withRigs(t, map[string]row{
+		"no scheduler":   {classicProduct, "schedulerSupport"},
+		"unknown broker": {"", "delivery delay 1h0m0s: the peer cannot delay (ClientOptions.Peer)"},
+	}, func(t *testing.T, g *rig, row row) {
+		g.broker.Product = row.product
+		g.dial()
+		for _, err := range g.resendBothWays(viewOfSent(amqpjms.NewText("x")), &amqpjms.ResendOptions{DeliveryDelay: time.Hour}) {
+			require.ErrorIs(t, err, amqpjms.ErrUnsupported)
+			require.ErrorContains(t, err, row.want)
+		}
+	})
+}
+
+func TestResendChecksExpirationAfterAnOutage(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.crash()
+		time.AfterFunc(time.Minute, func() { g.down.Store(false) })
+		v := viewAsReceived(&amqp.Message{Header: &amqp.MessageHeader{TTL: 10 * time.Second}, Value: "x"})
+		require.ErrorIs(t, g.Resend(g.within(time.Hour), amqpjms.Queue.Named("q"), v, nil), amqpjms.ErrExpired)
+		require.Empty(t, g.stored("q"))
+	})
+}
+
+func TestResendWarnsOfAKeptIDAtServiceBus(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Product, g.options.Peer = "", amqpjms.ServiceBus()
+		g.dial()
+		v := viewOfSent(&amqpjms.Message{MessageID: amqpjms.NewID()})
+		require.NoError(t, errors.Join(g.resendBothWays(v, &amqpjms.ResendOptions{MessageID: amqpjms.NewID()})...))
+		require.NotContains(t, g.logs.String(), "duplicate detection")
+		require.NoError(t, errors.Join(g.resendBothWays(v, nil)...))
+		require.Equal(t, 1, strings.Count(g.logs.String(), "duplicate detection"))
+	})
+}
+
+func TestForwardWarnsOnce(t *testing.T) {
+	type row struct {
+		from     amqpjms.Peer
+		next     string
+		producer amqpjms.Producer // which sent the message a minute ago
+		message  amqpjms.Message
+		want     string
+	}
+	artemis, classic := amqpjms.Artemis(), amqpjms.ActiveMQ()
+	asking := func(kind amqpjms.DestinationKind) amqpjms.Message { return amqpjms.Message{ReplyTo: kind.Named("r")} }
+	with := func(name string, n int64) amqpjms.Message {
+		return amqpjms.Message{Properties: []amqpjms.Entry{{Name: name, Value: n}}}
+	}
+	grouped, later := amqpjms.Message{GroupID: amqpjms.Some("g")}, amqpjms.Producer{DeliveryDelay: time.Hour}
+	withRigs(t, map[string]row{
+		"expired":          {from: artemis, next: artemisProduct, producer: amqpjms.Producer{TimeToLive: time.Second}, want: "has expired"},
+		"expired when due": {from: artemis, next: artemisProduct, producer: amqpjms.Producer{TimeToLive: time.Hour, DeliveryDelay: time.Hour}, want: "is due"},
+		"alive":            {from: artemis, next: artemisProduct, producer: amqpjms.Producer{TimeToLive: time.Hour}},
+
+		"another's prefix":        {from: classic, next: artemisProduct, message: asking(amqpjms.Queue), want: "reply-to"},
+		"a bare topic":            {from: artemis, next: classicProduct, message: asking(amqpjms.Topic), want: "reply-to"},
+		"a bare queue":            {from: artemis, next: classicProduct, message: asking(amqpjms.Queue)},
+		"temporary":               {from: artemis, next: brokerJProduct, message: asking(amqpjms.TemporaryQueue), want: "reply-to"},
+		"temporary, same product": {from: artemis, next: artemisProduct, message: asking(amqpjms.TemporaryQueue)},
+
+		"a delay that has run":   {from: classic, next: classicProduct, message: with("AMQ_SCHEDULED_DELAY", 8000), want: "schedule"},
+		"a period":               {from: classic, next: classicProduct, message: with("AMQ_SCHEDULED_PERIOD", 500), want: "schedule"},
+		"a period's first run":   {from: artemis, next: classicProduct, message: with("AMQ_SCHEDULED_PERIOD", 500)},
+		"a period that is inert": {from: classic, next: artemisProduct, message: with("AMQ_SCHEDULED_PERIOD", 500)},
+		"an absolute time":       {from: classic, next: classicProduct, producer: later},
+
+		"a delayed group at Artemis":  {from: artemis, next: artemisProduct, producer: later, message: grouped, want: "reorder"},
+		"a delayed group at Classic":  {from: artemis, next: classicProduct, producer: later, message: grouped, want: "reorder"},
+		"a delayed group at Broker-J": {from: artemis, next: brokerJProduct, producer: later, message: grouped},
+		"a group that is due":         {from: artemis, next: artemisProduct, producer: amqpjms.Producer{DeliveryDelay: time.Second}, message: grouped},
+	}, func(t *testing.T, g *rig, row row) {
+		g.broker.Product, g.options.AssumeScheduler, row.producer.Peer = row.next, true, row.from
+		g.dial()
+		var raw amqpjms.RawMessage
+		stamp := must(row.producer.Stamp(time.Now().Add(-time.Minute), amqpjms.NewID()))
+		require.NoError(t, raw.Parse(must(amqpjms.Editor{}.Append(nil, stamp, &row.message))))
+		for range 2 {
+			require.NoError(t, g.Forward(t.Context(), amqpjms.Queue.Named("q"), amqpjms.Consumer{Peer: row.from}.ViewRaw(&raw, time.Now())))
+		}
+		require.Contains(t, g.logs.String(), row.want)
+		require.Equal(t, min(len(row.want), 1), strings.Count(g.logs.String(), "level=WARN"), g.logs.String())
+	})
+}

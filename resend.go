@@ -1,0 +1,231 @@
+package amqpjms
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/amqpjms/amqpjms/internal/wire"
+)
+
+// ResendOptions says what [Client.Resend] changes in a message. The zero ResendOptions changes nothing.
+type ResendOptions struct {
+	// DeliveryDelay counts from the call. 0 keeps the message's delivery time. Later messages of its group
+	// do not wait for a delayed message.
+	DeliveryDelay time.Duration
+
+	// TimeToLive counts from the call, so it must be longer than DeliveryDelay. 0 keeps the message's expiration.
+	TimeToLive time.Duration
+
+	// NoExpiration removes the message's expiration. TimeToLive must then be 0.
+	NoExpiration bool
+
+	// MessageID replaces the message's id, unless it is zero. Whatever drops duplicates by id also drops a
+	// retry that keeps its id: Service Bus with duplicate detection, an OpenWire consumer with failover:, or
+	// your own handler. [NewID] cures that, but a requester that waits for its own id needs the old one.
+	// A new id also removes the properties __HDR_*, in which Artemis keeps the id of an OpenWire message.
+	MessageID ID
+
+	// Properties are set, or removed if the value is nil. They have the types that [Client.Send] takes, and
+	// apply after all that Resend removes, so you can set a new _AMQ_DUPL_ID. A name that stands for a field
+	// or a schedule, such as JMSXGroupID or AMQ_SCHEDULED_DELAY, is an error.
+	Properties []Entry
+}
+
+// A resend is a received message that is to be sent again, with valid options.
+type resend struct {
+	ResendOptions
+	view   View
+	to     Destination
+	delay  DelayRequest
+	expiry int64 // JMSExpiration, or 0
+}
+
+// newResend checks the options of a call, and works out when the message is due and when it expires.
+func newResend(to Destination, v View, o ResendOptions, called time.Time) (r resend, err error) {
+	delay, errDelay := wholeMilliseconds("delivery delay", o.DeliveryDelay)
+	ttl, errTTL := wholeMilliseconds("time to live", o.TimeToLive)
+	switch {
+	case ttl > 0 && o.NoExpiration:
+		errTTL = invalid("time to live", o.TimeToLive.String(), "conflicts with NoExpiration")
+	case ttl > 0 && o.TimeToLive < o.DeliveryDelay:
+		errTTL = &ValueError{What: "time to live", Value: o.TimeToLive.String(), Err: Producer{DeliveryDelay: o.DeliveryDelay}.tooShort()}
+	}
+	err = cmp.Or(setBy("ResendOptions.DeliveryDelay", errDelay), setBy("ResendOptions.TimeToLive", errTTL), o.checkProperties())
+	if err != nil {
+		return resend{}, err
+	}
+
+	r = resend{ResendOptions: o, view: v, to: to}
+	if delay > 0 {
+		r.delay = DelayRequest{DelayAbsolute, called.UnixMilli() + delay}
+	} else {
+		r.delay, errDelay = v.keptDelay()
+	}
+	if ttl > 0 {
+		r.expiry = called.UnixMilli() + ttl
+	} else if !o.NoExpiration {
+		r.expiry, errTTL = v.Expiration()
+	}
+	if err := cmp.Or(errDelay, errTTL); err != nil {
+		return resend{}, err
+	}
+	return r, nil
+}
+
+// checkProperties returns an error for a property that Resend cannot set or remove.
+func (o *ResendOptions) checkProperties() error {
+	var seen nameSet
+	for _, p := range o.Properties {
+		isNew := seen.add(p.Name)
+		switch {
+		case !isNew:
+			return setTwice("property", p.Name)
+		case fieldOf(p.Name) != nil:
+			return invalid("property", quote(p.Name), "a field of the message, not an application property (ResendOptions.Properties)")
+		case strings.HasPrefix(p.Name, prefixSchedule) || p.Name == propertyScheduledTime:
+			return invalid("property", quote(p.Name), "a broker's schedule: set ResendOptions.DeliveryDelay")
+		case p.Value != nil && !p.received(): // any other may have a name that JMS does not allow
+			if _, err := new(Editor).checkedKey(p.Name, p.Value); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// keptDelay returns the delay that gives the message its JMSDeliveryTime. A relative delay without a
+// creation-time counts as over, since a broker has delivered the message.
+func (v View) keptDelay() (_ DelayRequest, err error) {
+	var d delays
+	if byProperty := v.from().peer.Delay == DelayProperty; v.raw == nil {
+		d = delaysOf(v.message(), byProperty)
+	} else {
+		d, err = v.raw.delays(byProperty, false)
+	}
+	if err != nil || delayForms[d.form].relative && !d.created.isSet() {
+		return DelayRequest{}, err
+	}
+	return d.request(Opt[int64]{})
+}
+
+// keepsID reports whether the message has an id, and is sent with it.
+func (r *resend) keepsID() bool {
+	id, _ := r.view.MessageID()
+	return !id.IsZero() && cmp.Or(r.MessageID, id) == id
+}
+
+// appendTo appends the message as it is sent to a peer, which was detected as broker. now can be long after the
+// call, if the Client had to wait for a connection.
+func (r *resend) appendTo(dst []byte, peer Peer, broker *Peer, now time.Time) ([]byte, error) {
+	f := r.view.forwarder(peer)
+	m, errMessage := r.parse(f, broker, now)
+	delay, errDelay := r.delayFor(&f, now)
+	replyTo, errReplyTo := r.view.replyToAt(&peer)
+	if err := cmp.Or(errMessage, r.checkExpiry(now), errDelay, errReplyTo); err != nil {
+		return dst, err
+	}
+
+	// Remove what is outdated, and all times and schedules (AMQ-8320).
+	past := m.traces().history(&peer, !delay.Due(now)) | wasRedirected
+	c, fields, err := m.redirect(m.timeless(f.NodeDefault, nil), peer, r.to, past)
+	if err != nil {
+		return dst, err
+	}
+	c.Annotations = m.appendSpentSchedules(c.Annotations, now)
+	fields[FieldAbsoluteExpiryTime] = nil
+
+	// Write what holds now. The last entry of a name counts.
+	c.Annotations = f.adaptEncodedBody(broker, &m, c.Annotations)
+	if due := delay.annotation(broker, now); due.name != "" {
+		c.Annotations = append(c.Annotations, Entry{due.name, due.value()})
+	}
+	if r.expiry != 0 {
+		fields[FieldAbsoluteExpiryTime] = wire.AppendTimestamp(nil, r.expiry)
+		c.Header.v.TTL = peer.ttl(r.expiry - now.UnixMilli()) // [amqp 3.2.1]
+	}
+	if !replyTo.IsZero() {
+		fields[FieldReplyTo] = wire.AppendString(nil, replyTo.Address)
+		c.Annotations = append(c.Annotations, Entry{AnnotationReplyTo, replyTo.Kind.Annotation()}, Entry{Name: annotationReplyType})
+	}
+	if !r.MessageID.IsZero() && !r.keepsID() {
+		fields[FieldMessageID] = r.MessageID.AppendTo(nil)
+		for name := range m.applicationProperties {
+			if wasRenamed.outdatesConverted(name) {
+				c.ApplicationProperties = append(c.ApplicationProperties, Entry{Name: name})
+			}
+		}
+	}
+	c.ApplicationProperties = append(c.ApplicationProperties, r.Properties...)
+	return m.appendChanged(dst, c, &fields)
+}
+
+// parse returns the sections of the message. As the bytes may come from a user's store, it checks that the
+// properties and the body are whole, although it does not decode their values.
+func (r *resend) parse(f Forwarder, broker *Peer, now time.Time) (m RawMessage, err error) {
+	encoded := r.view.Encoded()
+	if r.view.raw == nil {
+		f.Served = true // r has the delay
+		encoded, err = f.marshalFor(broker, r.view.Message, now)
+	} else if len(encoded) == 0 { // as after an error of Parse
+		err = invalid("view", "of 0 bytes", "want a received message")
+	}
+	err = cmp.Or(err, m.Parse(encoded))
+	var properties wire.Reader
+	_, pairs := enterMap(&properties, m.ApplicationProperties)
+	properties.SkipN(2 * pairs)
+	properties.Done()
+	err = cmp.Or(err, m.sectionError(&properties, SectionApplicationProperties))
+	for _, errBody := range m.BodySections() {
+		err = cmp.Or(err, errBody)
+	}
+	return m, err
+}
+
+// delayFor returns the delay in the form of the next peer.
+func (r *resend) delayFor(f *Forwarder, now time.Time) (DelayRequest, error) {
+	if r.DeliveryDelay > 0 {
+		if err := f.To.Delay.unfit(true, "Forwarder.To", ""); err != nil {
+			return DelayRequest{}, &ValueError{What: "delivery delay", Value: r.DeliveryDelay.String(), Err: err}
+		}
+	}
+	return f.inNextForm(r.delay, now)
+}
+
+// appendSpentSchedules appends the entries of a Change that remove the annotations of schedules that have run.
+func (m *RawMessage) appendSpentSchedules(annotations []Entry, now time.Time) []Entry {
+	annotations, _ = m.appendOutdated(annotations, nil, wasScheduled) // a scheduledJobId may be the application's
+	if notBefore, _ := m.annotationNumber(annotationNotBefore); notBefore.isSet() && notBefore.n <= now.UnixMilli() {
+		annotations = append(annotations, Entry{Name: annotationNotBefore}) // Broker-J takes even a past time for a delay
+	}
+	return annotations
+}
+
+// checkExpiry returns an error if no consumer could get the message before it expires.
+func (r *resend) checkExpiry(now time.Time) error {
+	if !r.delay.outlasts(r.expiry, now) {
+		return nil
+	}
+	why := "has expired"
+	if r.expiry > now.UnixMilli() {
+		why = "would expire before it is due"
+	}
+	return &ValueError{What: "expiration", Value: time.UnixMilli(r.expiry).UTC().Format(time.RFC3339Nano),
+		Err: ErrExpired.mark(fmt.Errorf("the message %s: to send it anyway, set a longer ResendOptions.TimeToLive, or NoExpiration", why))}
+}
+
+// outlasts reports whether a message that is sent now has reached its JMSExpiration when it is due.
+func (d DelayRequest) outlasts(expiry int64, now time.Time) bool {
+	return expiry != 0 && expiry <= max(d.Time, now.UnixMilli())
+}
+
+// expiresUndelivered is outlasts for the message's own times. A malformed time counts as absent.
+func (v View) expiresUndelivered(now time.Time) bool {
+	expiry, _ := v.Expiration()
+	if expiry == 0 {
+		return false
+	}
+	delay, _ := v.keptDelay()
+	return delay.outlasts(expiry, now)
+}
