@@ -44,11 +44,11 @@ func unindented(code string) string {
 	return b.String() + "\n"
 }
 
-// Each Go block of the manual consists of consecutive lines of an example, the replier or the
+// Each Go block of the manual consists of consecutive lines of an example, the replier, a recipe or the
 // reference queue.
 func TestManualShowsCompiledCode(t *testing.T) {
 	var compiled string
-	for _, source := range filesMatching(t, "example_*_test.go", "internal/cmd/replier/main.go", "internal/refqueue/*.go") {
+	for _, source := range filesMatching(t, "example_*_test.go", "internal/cmd/replier/main.go", "internal/recipes/recipes.go", "internal/refqueue/*.go") {
 		compiled += unindented(source)
 	}
 	blocks := 0

@@ -21,6 +21,7 @@ import (
 type journeyWay string
 
 const (
+	byResend           journeyWay = "Resend"
 	byClientForward    journeyWay = "Forward"
 	byForwarderAppend  journeyWay = "ForwarderAppend"
 	byForwarderForward journeyWay = "ForwarderForward"
@@ -29,10 +30,12 @@ const (
 )
 
 func journeyWays() []journeyWay {
-	return []journeyWay{byClientForward, byForwarderAppend, byForwarderForward, byPartsAndSend, byComplete}
+	return []journeyWay{byResend, byClientForward, byForwarderAppend, byForwarderForward, byPartsAndSend, byComplete}
 }
 
-func (w journeyWay) usesClient() bool { return w == byClientForward || w == byPartsAndSend }
+func (w journeyWay) usesClient() bool {
+	return w == byResend || w == byClientForward || w == byPartsAndSend
+}
 
 // passAll passes each message on in each way to each kind of destination, and returns what Go has received.
 func (v *journeyVisit) passAll(t *testing.T, messages []arrivedTraveler) (arrived []arrivedTraveler) {
@@ -151,6 +154,8 @@ func (v *journeyVisit) pass(t *testing.T, way journeyWay, m arrivedTraveler, r *
 	var encoded []byte
 	var err error
 	switch way {
+	case byResend:
+		return tr, r.sender.Resend(ctx, r.to.destination, m.view, nil)
 	case byClientForward:
 		return tr, r.sender.Forward(ctx, r.to.destination, m.view)
 	case byPartsAndSend:

@@ -138,8 +138,8 @@ func (v *journeyVisit) giveUpAndReturn(t *testing.T, r, dead *journeyRoute, dead
 		tr.mayVanish = true
 		r.expected[name] = tr
 	}
-	for _, letter := range letters {
-		v.passOn(t, byClientForward, letter, r)
+	for i, letter := range letters {
+		v.passOn(t, []journeyWay{byClientForward, byResend}[i/2%2], letter, r)
 	}
 	v.listen(t, r)
 	v.finish(t, r)

@@ -66,6 +66,11 @@ func BenchmarkClient(b *testing.B) {
 	t.compare("one request at a time", func() cost { return ours.request(b, requests) }, func() cost { return plain.request(b, requests) })
 	t.print()
 
+	t = newSpeedTable(settings, "messages", "`Resend`", "`Forward`")
+	t.compare("again, 256 B", k.sending(small, ours.resend, ours.forward)...)
+	t.compare("again, 1 MiB", k.sending(large, ours.resend, ours.forward)...)
+	t.print()
+
 	k.compareMany(settings, url, farURL, jms)
 }
 

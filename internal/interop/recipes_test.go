@@ -1,0 +1,249 @@
+//go:build interop
+
+package interop
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/recipes"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// TestRecipes runs the programs of docs/resending.md. Qpid JMS sends their input, and reads their results.
+func TestRecipes(t *testing.T) {
+	t.Parallel()
+	var hosts []*journeyHost
+	for _, b := range []broker{installedArtemis(), schedulingActiveMQ(), promptBrokerJ(), installedRabbitMQ()} {
+		hosts = append(hosts, startJourneyHost(t, b))
+	}
+	journeyStep(t, "retry", hosts, recipeRetry)
+	journeyStep(t, "replay", hosts, recipeReplay)
+	journeyStep(t, "replayExpired", hosts[:2], recipeReplayExpired)
+	journeyStep(t, "outbox", hosts, recipeOutbox)
+	journeyStep(t, "split", hosts[:3], recipeSplit)
+	journeyStep(t, "schedule", hosts[1:2], resendSchedule)
+
+	secondArtemis := startJourneyHost(t, installedArtemis())
+	for i, near := range hosts {
+		for j, far := range hosts {
+			if i == 0 && j == 0 {
+				far = secondArtemis
+			}
+			if far != near {
+				t.Run("bridge/"+near.broker.name+"/"+far.broker.name, func(t *testing.T) {
+					name := fmt.Sprint("declared.bridge", i, "-", j)
+					recipeBridge(t, near.visit(t, name, amqpjms.ClientOptions{}), far.visit(t, name, amqpjms.ClientOptions{}))
+				})
+			}
+		}
+	}
+}
+
+// recipeOrder returns a text whose fields differ from the defaults, with an id for Artemis's duplicate detection.
+func recipeOrder(text string) message {
+	return message{Body: ptr(jms(text)), Priority: ptr(7), TimeToLive: time.Hour.Milliseconds(),
+		Headers:    map[string]value{"JMSCorrelationID": jms("ID:AMQP_ULONG:42")},
+		Properties: []property{{"_AMQ_DUPL_ID", jms(text)}, {"JMSXGroupID", jms("shop")}}}
+}
+
+// only returns the next message of a queue as Qpid JMS reads it, and requires that no other follows it.
+func (v *journeyVisit) only(t *testing.T, q node) view {
+	t.Helper()
+	got := v.must(t, command{Op: "receive", Destination: &q.jms, Timeout: ptr(journeyPatience.Milliseconds())}).Message
+	require.NotNil(t, got, "nothing came from %v", q.destination)
+	v.requireEmpty(t, q)
+	return *got
+}
+
+func (v *journeyVisit) requireEmpty(t *testing.T, q node) {
+	t.Helper()
+	v.service.sendTexts(t, q, journeyEnd)
+	require.Equal(t, jms(journeyEnd).String(), v.app.receive(t, q.jms).Body.String())
+}
+
+func assertSameOrder(t *testing.T, sent, got view) {
+	t.Helper()
+	fields := func(v view) string {
+		return fmt.Sprint(v.JMSMessageID, v.JMSCorrelationID, v.JMSDeliveryMode, v.JMSPriority, v.JMSTimestamp, v.Special["JMSXGroupID"])
+	}
+	assert.Equal(t, fields(sent), fields(got))
+}
+
+// recipeRetry fails twice, and then passes the order on. RabbitMQ refuses the delay, and gets a waiting queue.
+func recipeRetry(t *testing.T, v *journeyVisit) {
+	orders, _ := v.place(t, holdingQueue, "orders")
+	done := v.node(t, "done")
+	if v.broker.product == rabbit {
+		require.NoError(t, v.management.declare(patiently(t), "wait", map[string]any{
+			"x-message-ttl": int32(2000), "x-dead-letter-exchange": "", "x-dead-letter-routing-key": orders.destination.Name,
+		}))
+	}
+	var handled []time.Time
+	retrying := v.service.start(t, orders.consumer(), amqpjms.ConsumeOptions{}, func(ctx context.Context, order amqpjms.View) error {
+		handled = append(handled, time.Now())
+		if len(handled) > 2 {
+			return v.service.Resend(ctx, done.destination, order, nil)
+		}
+		err := recipes.RetryLater(ctx, v.service.Client, orders.destination, order, errors.New("out of stock"))
+		if v.broker.product != rabbit {
+			return err
+		}
+		assert.ErrorIs(t, err, amqpjms.ErrUnsupported)
+		return v.service.Resend(ctx, amqpjms.Queue.Named("wait"), order, &amqpjms.ResendOptions{
+			Properties: []amqpjms.Entry{{Name: "retries", Value: len(handled)}},
+		})
+	})
+	sent := v.app.send(t, orders.jms, recipeOrder("apples"))
+	got := v.only(t, done)
+	retrying.stop()
+	assertSameOrder(t, sent, got)
+	assert.Equal(t, sent.JMSExpiration, got.JMSExpiration)
+	assert.Equal(t, jms(int64(2)).String(), got.Properties["retries"].String())
+	require.Len(t, handled, 3)
+	assert.GreaterOrEqual(t, handled[1].UnixMilli()-handled[0].UnixMilli(), int64(1000))
+	assert.GreaterOrEqual(t, handled[2].UnixMilli()-handled[1].UnixMilli(), int64(2000))
+	v.requireEmpty(t, orders)
+}
+
+// recipeReplay lets one order die in three queues in turn, so that an earlier origin could mislead the replay.
+// The Client makes the first dead letter, and the broker the others.
+func recipeReplay(t *testing.T, v *journeyVisit) {
+	last := v.node(t, "start")
+	sent := v.app.send(t, last.jms, recipeOrder("pears"))
+	var names []string
+	for i := range 3 {
+		q, dead := v.withDeadLetters(t, fmt.Sprint(v.name, i), "classic")
+		names = append(names, q.destination.Name)
+		require.NoError(t, v.service.Consume(patiently(t), last.consumer(), &amqpjms.ConsumeOptions{Limit: 1}, func(ctx context.Context, m amqpjms.View) error {
+			return v.service.Resend(ctx, q.destination, m, nil)
+		}))
+		options := amqpjms.ConsumeOptions{Backoff: func(int) time.Duration { return time.Millisecond }}
+		if i == 0 {
+			options.DeadLetter = dead.destination
+		}
+		refusing := v.service.start(t, q.consumer(), options, refuseAll)
+		v.awaitMessage(t, dead)
+		refusing.stop()
+		require.NoError(t, recipes.Replay(patiently(t), v.service.Client, dead.destination, v.node(t, "parked").destination, names...))
+		v.requireEmpty(t, dead)
+		last = q
+	}
+	assertSameOrder(t, sent, v.only(t, last))
+}
+
+// awaitMessage waits until a queue has a message, and leaves it there.
+func (v *journeyVisit) awaitMessage(t *testing.T, q node) {
+	t.Helper()
+	r := v.open(t, q)
+	m := r.take(t, journeyPatience)
+	require.NotNil(t, m.Message, "nothing came from %v", q.destination)
+	require.NoError(t, r.Close(patiently(t)))
+}
+
+// recipeReplayExpired replays an order that the broker has moved because it has expired.
+func recipeReplayExpired(t *testing.T, v *journeyVisit) {
+	q, dead := v.withDeadLetters(t, v.name, "")
+	if v.broker.product == artemis().product {
+		dead = v.queue(t, "ExpiryQueue")
+	}
+	order := recipeOrder("plums")
+	order.TimeToLive = 500
+	sent := v.app.send(t, q.jms, order)
+	time.Sleep(time.Second)
+	v.requireEmpty(t, q)
+	v.awaitMessage(t, dead)
+	require.NoError(t, recipes.Replay(patiently(t), v.service.Client, dead.destination, v.node(t, "parked").destination, q.destination.Name))
+	assertSameOrder(t, sent, v.only(t, q))
+}
+
+// recipeOutbox sends rows that have waited for two seconds. One has expired by then.
+func recipeOutbox(t *testing.T, v *journeyVisit) {
+	q, _ := v.place(t, holdingQueue, "events")
+	p := amqpjms.Producer{Peer: v.broker.peer, Destination: q.destination, TimeToLive: time.Second}
+	stale := must(recipes.EncodeRow(p, amqpjms.NewText("stale")))
+	p.TimeToLive = time.Hour
+	if v.broker.product != rabbit {
+		p.DeliveryDelay = 4 * time.Second
+	}
+	row := must(recipes.EncodeRow(p, amqpjms.NewText("fresh")))
+	time.Sleep(2 * time.Second)
+	require.ErrorIs(t, recipes.SendRow(patiently(t), v.service.Client, p.Peer, stale), amqpjms.ErrExpired)
+	require.NoError(t, recipes.SendRow(patiently(t), v.service.Client, p.Peer, row))
+	got := v.only(t, q)
+	stored := journeyMillis(got.JMSTimestamp)
+	assert.Equal(t, jms("fresh").String(), got.Body.String())
+	assert.Equal(t, stored+p.TimeToLive.Milliseconds(), journeyMillis(got.JMSExpiration))
+	assert.Equal(t, stored+p.DeliveryDelay.Milliseconds(), journeyMillis(got.JMSDeliveryTime))
+	assert.GreaterOrEqual(t, time.Now().UnixMilli(), journeyMillis(got.JMSDeliveryTime))
+}
+
+func recipeSplit(t *testing.T, v *journeyVisit) {
+	orders, items := v.node(t, "orders"), v.node(t, "items")
+	sent := v.app.send(t, orders.jms, recipeOrder("apples\npears\nplums"))
+	require.NoError(t, v.service.ConsumeTx(patiently(t), orders.consumer(), &amqpjms.ConsumeOptions{Limit: 1},
+		func(_ context.Context, tx *amqpjms.Tx, order amqpjms.View) error {
+			return recipes.Split(tx, items.destination, order)
+		}))
+	for _, want := range []string{"apples", "pears", "plums"} {
+		got := v.app.receive(t, items.jms)
+		assert.Equal(t, jms(want).String(), got.Body.String())
+		assert.Equal(t, sent.JMSPriority, got.JMSPriority)
+	}
+	v.requireEmpty(t, items)
+}
+
+// resendSchedule passes on the three deliveries of a schedule, which must neither wait nor repeat (AMQ-8320).
+func resendSchedule(t *testing.T, v *journeyVisit) {
+	in, out := v.node(t, "in"), v.node(t, "out")
+	v.app.send(t, in.jms, message{Body: ptr(jms("tick")), Properties: []property{
+		{"AMQ_SCHEDULED_DELAY", jms(int64(2000))}, {"AMQ_SCHEDULED_PERIOD", jms(int64(500))}, {"AMQ_SCHEDULED_REPEAT", jms(int32(2))},
+	}})
+	require.NoError(t, v.service.ConsumeTx(patiently(t), in.consumer(), &amqpjms.ConsumeOptions{Limit: 3},
+		func(_ context.Context, tx *amqpjms.Tx, tick amqpjms.View) error {
+			return tx.Resend(out.destination, tick, nil)
+		}))
+	v.service.sendTexts(t, out, "at once")
+	v.service.send(t, amqpjms.Producer{Destination: out.destination, DeliveryDelay: 4 * time.Second}, amqpjms.NewText("later"))
+	v.service.mailbox(t, out.consumer()).expect(t, "tick", "tick", "tick", "at once", "later")
+}
+
+// recipeBridge has Qpid JMS ask at one broker and answer at another, with each kind of reply-to.
+func recipeBridge(t *testing.T, near, far *journeyVisit) {
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	near.broker.queuePrefix, far.broker.queuePrefix = "", "" // the visits' name has it, so both brokers have the same queues
+	bridge := func(from, to *journeyVisit, name string) (source, target node) {
+		source, target = from.queue(t, from.name+name), to.queue(t, to.name+name)
+		dead := from.queue(t, from.name+".dead")
+		running.Go(func() {
+			assert.NoError(t, recipes.Bridge(ctx, from.service.Client, to.service.Client, source.destination, dead.destination))
+		})
+		return source, target
+	}
+	asked, served := bridge(near, far, ".requests")
+	_, replies := bridge(far, near, ".replies")
+	far.must(t, command{Op: "serve", Consumer: far.name, Destination: &served.jms})
+	ask := func(text string, replyTo value) view {
+		return near.app.send(t, asked.jms, message{Body: ptr(jms(text)), Headers: map[string]value{"JMSReplyTo": replyTo}})
+	}
+
+	sent := ask("by queue", replies.jms)
+	assert.Equal(t, sent.JMSMessageID, near.only(t, replies).JMSCorrelationID)
+
+	topic, _ := near.place(t, plainTopic, "news")
+	_, subscribed := far.place(t, plainTopic, "news")
+	news := far.service.mailbox(t, subscribed.consumer())
+	ask("by topic", topic.jms)
+	news.expect(t, "re: by topic")
+
+	assert.Equal(t, []string{"re: 0", "re: 1", "re: 2"}, near.must(t, command{Op: "request", Destination: &asked.jms, Count: 3}).Replies)
+}

@@ -1,0 +1,154 @@
+// Package recipes has the programs of docs/resending.md, for users to copy. They use only the public API.
+// The tests here run them on amqpjmstest, and TestRecipes in internal/interop runs them on real brokers.
+package recipes
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+)
+
+// RetryLater is for a handler whose work on a message from the queue has failed. It puts the message back with a
+// delay of 1, 2, 4 and 8 seconds, and gives it up after the fifth failure.
+func RetryLater(ctx context.Context, client *amqpjms.Client, queue amqpjms.Destination, v amqpjms.View, failure error) error {
+	retries, _ := v.Property("retries").Long() // 0 if the message has none
+	if retries < 0 || retries >= 4 {
+		return amqpjms.Permanent(failure)
+	}
+	return giveUpIfFinal(client.Resend(ctx, queue, v, &amqpjms.ResendOptions{
+		DeliveryDelay: time.Second << retries,
+		Properties:    []amqpjms.Entry{{Name: "retries", Value: retries + 1}},
+	}))
+}
+
+// giveUpIfFinal makes the consumer give a message up if another call of Resend would fail too.
+func giveUpIfFinal(err error) error {
+	if errors.Is(err, amqpjms.ErrExpired) || errors.Is(err, amqpjms.ErrUnsupported) {
+		return amqpjms.Permanent(err)
+	}
+	return err
+}
+
+// Replay empties a dead-letter queue. A letter from one of the named queues goes back there, once. Any other
+// letter, and one that fails again meanwhile, goes to parked.
+func Replay(ctx context.Context, client *amqpjms.Client, dead, parked amqpjms.Destination, queues ...string) error {
+	run := amqpjms.NewID().String()
+	fresh := &amqpjms.ResendOptions{NoExpiration: true, Properties: []amqpjms.Entry{
+		{Name: "replay", Value: run}, {Name: "retries"}, {Name: "DeadLetterSource"}, {Name: "DeadLetterReason"},
+	}}
+	options := &amqpjms.ConsumeOptions{UntilEmpty: true, Attempts: 3, DeadLetter: parked}
+	return client.Consume(ctx, amqpjms.Consumer{Destination: dead}, options, func(ctx context.Context, letter amqpjms.View) error {
+		queue := origin(letter)
+		if !slices.Contains(queues, queue) || text(letter.Property("replay")) == run {
+			return client.Resend(ctx, parked, letter, &amqpjms.ResendOptions{NoExpiration: true, Properties: []amqpjms.Entry{
+				{Name: "DeadLetterSource", Value: queue}, // so that it can be replayed from there
+			}})
+		}
+		return client.Resend(ctx, amqpjms.Queue.Named(queue), letter, fresh)
+	})
+}
+
+// origin returns the name of the queue or topic that a dead letter came from.
+func origin(letter amqpjms.View) string {
+	sentTo, _ := letter.Destination()
+	return cmp.Or(
+		text(letter.Property("DeadLetterSource")),     // ConsumeOptions.DeadLetter
+		text(letter.Annotation("x-opt-ORIG-QUEUE")),   // Artemis
+		text(letter.Property("_AMQ_ORIG_QUEUE")),      // Artemis, if the sender did not use AMQP
+		text(letter.Annotation("x-last-death-queue")), // RabbitMQ
+		sentTo.Name, // Classic, Broker-J and amqpjmstest
+	)
+}
+
+// text returns a value as text, or "" if there is none.
+func text(v amqpjms.Value) string {
+	s, _ := v.Text()
+	return s.Or("")
+}
+
+// Bridge moves the messages of a queue from one broker to the queue of that name at another, until ctx ends.
+// What it cannot move goes to dead, at the first broker.
+func Bridge(ctx context.Context, from, to *amqpjms.Client, queue, dead amqpjms.Destination) error {
+	options := &amqpjms.ConsumeOptions{Handlers: 16, DeadLetter: dead}
+	return from.Consume(ctx, amqpjms.Consumer{Destination: queue}, options, func(ctx context.Context, v amqpjms.View) error {
+		if replyTo, _ := v.ReplyTo(); !replyTo.Kind.IsTemporary() {
+			return giveUpIfFinal(to.Resend(ctx, queue, v, nil))
+		}
+		producer, request, err := derive(v, queue)
+		if err != nil {
+			return amqpjms.Permanent(err)
+		}
+		asking, cancel := context.WithTimeout(ctx, 30*time.Second)
+		defer cancel()
+		answer, err := to.Request(asking, producer, &request)
+		if err != nil {
+			return amqpjms.Permanent(err) // the responder may have acted, so do not ask again
+		}
+		_, reply, err := derive(answer, queue)
+		if err != nil {
+			return amqpjms.Permanent(err)
+		}
+		return amqpjms.Permanent(from.Reply(ctx, v, &reply)) // nil stays nil
+	})
+}
+
+// derive returns a new message with the body, type, group and properties of v, and a producer with its mode,
+// priority and expiration. It leaves out the properties by which a broker would drop or schedule the message.
+func derive(v amqpjms.View, to amqpjms.Destination) (amqpjms.Producer, amqpjms.Message, error) {
+	stamp, m, err := v.Parts()
+	p := amqpjms.Producer{Destination: to, Mode: v.DeliveryMode(), Priority: amqpjms.Some(uint8(v.Priority()))}
+	if stamp.Expiration != 0 {
+		p.TimeToLive = time.Until(time.UnixMilli(stamp.Expiration))
+		if p.TimeToLive < time.Millisecond {
+			err = errors.New("the message has expired")
+		}
+	}
+	properties := slices.DeleteFunc(m.Properties, func(e amqpjms.Entry) bool {
+		return strings.HasPrefix(e.Name, "_AMQ_") || strings.HasPrefix(e.Name, "AMQ_SCHEDULED_")
+	})
+	return p, amqpjms.Message{Body: m.Body, Type: m.Type, GroupID: m.GroupID, Properties: properties}, err
+}
+
+// EncodeRow returns the bytes to store in an outbox. The producer's Peer must be a predefined one.
+func EncodeRow(p amqpjms.Producer, m *amqpjms.Message) ([]byte, error) {
+	stamp, err := p.Stamp(time.Now(), amqpjms.NewID())
+	if err != nil {
+		return nil, err
+	}
+	return amqpjms.Editor{Peer: p.Peer}.Append(nil, stamp, m)
+}
+
+// SendRow sends the bytes that EncodeRow has returned for a peer.
+func SendRow(ctx context.Context, client *amqpjms.Client, peer amqpjms.Peer, row []byte) error {
+	var raw amqpjms.RawMessage
+	if err := raw.Parse(row); err != nil {
+		return err
+	}
+	v := amqpjms.Consumer{Peer: peer}.ViewRaw(&raw, time.Now())
+	to, err := v.Destination()
+	if err != nil {
+		return err
+	}
+	return client.Resend(ctx, to, v, nil)
+}
+
+// Split is for a handler of ConsumeTx. It sends each line of a text as a message of its own.
+func Split(tx *amqpjms.Tx, to amqpjms.Destination, v amqpjms.View) error {
+	producer, part, errParts := derive(v, to)
+	whole, errText := v.Text()
+	if err := cmp.Or(errParts, errText); err != nil {
+		return amqpjms.Permanent(err)
+	}
+	for line := range strings.SplitSeq(whole.Or(""), "\n") {
+		part.Body = amqpjms.NewText(line).Body
+		if _, err := tx.Send(producer, &part); err != nil {
+			return amqpjms.Permanent(err) // tx.Send only checks the message
+		}
+	}
+	return nil
+}
