@@ -49,8 +49,8 @@ func newResend(to Destination, v View, o ResendOptions, called time.Time) (r res
 	switch {
 	case ttl > 0 && o.NoExpiration:
 		errTTL = invalid("time to live", o.TimeToLive.String(), "conflicts with NoExpiration")
-	case ttl > 0 && o.TimeToLive < o.DeliveryDelay:
-		errTTL = &ValueError{What: "time to live", Value: o.TimeToLive.String(), Err: Producer{DeliveryDelay: o.DeliveryDelay}.tooShort()}
+	case ttl > 0 && ttl <= delay:
+		errTTL = invalid("time to live", o.TimeToLive.String(), "not longer than the delivery delay of "+o.DeliveryDelay.String())
 	}
 	err = cmp.Or(setBy("ResendOptions.DeliveryDelay", errDelay), setBy("ResendOptions.TimeToLive", errTTL), o.checkProperties())
 	if err != nil {
@@ -133,7 +133,7 @@ func (r *resend) appendTo(dst []byte, peer Peer, broker *Peer, now time.Time) ([
 	if err != nil {
 		return dst, err
 	}
-	c.Annotations = m.appendSpentSchedules(c.Annotations, now)
+	c.Annotations = r.appendSpentSchedules(c.Annotations, &m, now)
 	fields[FieldAbsoluteExpiryTime] = nil
 
 	// Write what holds now. The last entry of a name counts.
@@ -193,10 +193,11 @@ func (r *resend) delayFor(f *Forwarder, now time.Time) (DelayRequest, error) {
 	return f.inNextForm(r.delay, now)
 }
 
-// appendSpentSchedules appends the entries of a Change that remove the annotations of schedules that have run.
-func (m *RawMessage) appendSpentSchedules(annotations []Entry, now time.Time) []Entry {
+// appendSpentSchedules appends the entries of a Change that remove the annotations of schedules that have run,
+// or that a new delay replaces.
+func (r *resend) appendSpentSchedules(annotations []Entry, m *RawMessage, now time.Time) []Entry {
 	annotations, _ = m.appendOutdated(annotations, nil, wasScheduled) // a scheduledJobId may be the application's
-	if notBefore, _ := m.annotationNumber(annotationNotBefore); notBefore.isSet() && notBefore.n <= now.UnixMilli() {
+	if notBefore, _ := m.annotationNumber(annotationNotBefore); notBefore.isSet() && (notBefore.n <= now.UnixMilli() || r.DeliveryDelay > 0) {
 		annotations = append(annotations, Entry{Name: annotationNotBefore}) // Broker-J takes even a past time for a delay
 	}
 	return annotations

@@ -21,12 +21,13 @@ func (v View) replyToAt(next *Peer) (Destination, error) {
 		return Destination{}, err
 	}
 	d, portable := from.plainDestination(received)
-	if received.Kind.IsTemporary() || !portable || d.Name == "" || next.readsSyntaxIn(d.Name) {
+	getsKey := next.Product == productBrokerJ && d.Kind == Topic // which may be any text
+	if received.Kind.IsTemporary() || !portable || d.Name == "" || !getsKey && next.readsSyntaxIn(d.Name) {
 		return Destination{}, &ValueError{What: "reply-to", Value: quoteDestination(received), Err: ErrUnsupported.because(
 			"cannot work at " + next.Product + ", as it is temporary, an exchange, or not a plain name: " +
 				"use Request and Reply, or Forward if the responder answers at the first broker")}
 	}
-	if next.Product == productBrokerJ && d.Kind == Topic && !strings.HasPrefix(d.Name, prefixReserved) {
+	if getsKey && !strings.HasPrefix(d.Name, brokerJTopics) {
 		d.Name = brokerJTopics + d.Name
 	}
 	d.Address, err = next.Address(d)
@@ -56,24 +57,23 @@ func (p *Peer) plainDestination(d Destination) (_ Destination, portable bool) {
 		address, _ := p.Address(d) // the View has checked it
 		d = v2.Destination(v2.replyAddress(address, d.Kind), UnknownKind, d.Kind)
 		portable = !strings.HasPrefix(d.Name, "/") && !strings.HasPrefix(d.Name, prefixReserved)
-	case p.Product == productBrokerJ:
-		if key, ok := strings.CutPrefix(d.Name, brokerJTopics); ok {
-			return Topic.Named(key), true
-		}
-		portable = !strings.Contains(d.Name, "/") && !strings.HasPrefix(d.Name, prefixReserved)
+	case p.Product == productBrokerJ && strings.HasPrefix(d.Name, brokerJTopics):
+		return Topic.Named(d.Name[len(brokerJTopics):]), true
 	default:
 		portable = !p.readsSyntaxIn(d.Name)
 	}
 	return d.Kind.Named(d.Name), portable
 }
 
-// readsSyntaxIn reports whether the peer takes a name for anything else than one lasting queue or topic.
+// readsSyntaxIn reports whether the peer takes a name for anything other than one lasting queue or topic.
 func (p *Peer) readsSyntaxIn(name string) bool {
 	switch p.Product {
 	case productActiveMQ:
 		return strings.ContainsAny(name, ",?*>") || strings.HasPrefix(name, "temp-queue://") || strings.HasPrefix(name, "temp-topic://")
 	case productArtemis:
 		return strings.Contains(name, "::")
+	case productBrokerJ:
+		return strings.Contains(name, "/") || strings.HasPrefix(name, prefixReserved)
 	case productRabbitMQ3:
 		return strings.Contains(name, "/")
 	}

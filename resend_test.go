@@ -170,6 +170,8 @@ func TestResendWritesTimes(t *testing.T) {
 		{name: "Broker-J gets no past number", next: BrokerJ(),
 			annotated:     amqp.Annotations{"x-opt-delivery-time": int64(sent - 1), "x-qpid-not-valid-before": int64(sent - 1)},
 			wantAnnotated: amqp.Annotations{"x-opt-delivery-time": *at(-1)}},
+		{name: "a new delay replaces Broker-J's own time", next: BrokerJ(), annotated: amqp.Annotations{"x-qpid-not-valid-before": int64(sent + 9000)},
+			options: ResendOptions{DeliveryDelay: time.Second}, wantAnnotated: amqp.Annotations{"x-opt-delivery-time": int64(sent + 1000)}},
 		{name: "Broker-J's own time stays until it is due", next: BrokerJ(), annotated: amqp.Annotations{"x-qpid-not-valid-before": int64(sent + 1)},
 			wantAnnotated: amqp.Annotations{"x-qpid-not-valid-before": int64(sent + 1)}},
 	} {
@@ -233,6 +235,8 @@ func TestResendTranslatesReplyTo(t *testing.T) {
 		{RabbitMQ(), UnknownKind, "/exchange/shop/k", Artemis(), 0, refused},
 		{RabbitMQ(), Topic, "/exchanges/shop/k", BrokerJ(), 0, refused},
 		{BrokerJ(), Queue, "shop/k", Artemis(), 0, refused},
+		{Artemis(), Queue, "shop/k", BrokerJ(), 0, refused},
+		{Artemis(), Queue, "amq.fanout", BrokerJ(), 0, refused},
 		{Artemis(), Queue, "a::b", ActiveMQ(), 0, refused},
 		{Artemis(), Queue, "a,topic://b", ActiveMQ(), 0, refused},
 		{ActiveMQ(), Queue, "queue://", Artemis(), 0, refused},

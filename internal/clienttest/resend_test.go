@@ -67,7 +67,8 @@ func TestResendRefuses(t *testing.T) {
 	withRigs(t, map[string]row{
 		"a negative delay":       {plain, options{DeliveryDelay: -1}, "negative (ResendOptions.DeliveryDelay)"},
 		"a negative ttl":         {plain, options{TimeToLive: -1}, "negative (ResendOptions.TimeToLive)"},
-		"a ttl below the delay":  {plain, options{TimeToLive: time.Second, DeliveryDelay: time.Minute}, "shorter than the delivery delay of 1m0s"},
+		"a ttl below the delay":  {plain, options{TimeToLive: time.Second, DeliveryDelay: time.Minute}, "not longer than the delivery delay of 1m0s"},
+		"a ttl of the delay":     {plain, options{TimeToLive: time.Minute, DeliveryDelay: time.Minute}, "not longer than the delivery delay"},
 		"a ttl and none":         {plain, options{TimeToLive: time.Second, NoExpiration: true}, "conflicts with NoExpiration"},
 		"setting a field":        {plain, set("JMSXGroupID", amqpjms.ValueOf("", "g")), "a field of the message"},
 		"removing a field":       {plain, set("JMSPriority", nil), "a field of the message"},

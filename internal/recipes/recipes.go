@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -28,28 +29,31 @@ func RetryLater(ctx context.Context, client *amqpjms.Client, queue amqpjms.Desti
 
 // giveUpIfFinal makes the consumer give a message up if another call of Resend would fail too.
 func giveUpIfFinal(err error) error {
-	if errors.Is(err, amqpjms.ErrExpired) || errors.Is(err, amqpjms.ErrUnsupported) {
+	if errors.Is(err, amqpjms.ErrExpired) || errors.Is(err, amqpjms.ErrUnsupported) || errors.As(err, new(*amqpjms.WireError)) {
 		return amqpjms.Permanent(err)
 	}
 	return err
 }
 
 // Replay empties a dead-letter queue. A letter from one of the named queues goes back there, once. Any other
-// letter, and one that fails again meanwhile, goes to parked.
+// letter goes to parked, as does one that its queue refuses, or that fails again meanwhile.
 func Replay(ctx context.Context, client *amqpjms.Client, dead, parked amqpjms.Destination, queues ...string) error {
 	run := amqpjms.NewID().String()
 	fresh := &amqpjms.ResendOptions{NoExpiration: true, Properties: []amqpjms.Entry{
 		{Name: "replay", Value: run}, {Name: "retries"}, {Name: "DeadLetterSource"}, {Name: "DeadLetterReason"},
 	}}
-	options := &amqpjms.ConsumeOptions{UntilEmpty: true, Attempts: 3, DeadLetter: parked}
+	options := &amqpjms.ConsumeOptions{UntilEmpty: true, DeadLetter: parked}
 	return client.Consume(ctx, amqpjms.Consumer{Destination: dead}, options, func(ctx context.Context, letter amqpjms.View) error {
 		queue := origin(letter)
-		if !slices.Contains(queues, queue) || text(letter.Property("replay")) == run {
-			return client.Resend(ctx, parked, letter, &amqpjms.ResendOptions{NoExpiration: true, Properties: []amqpjms.Entry{
-				{Name: "DeadLetterSource", Value: queue}, // so that it can be replayed from there
-			}})
+		if slices.Contains(queues, queue) && text(letter.Property("replay")) != run {
+			err := client.Resend(ctx, amqpjms.Queue.Named(queue), letter, fresh)
+			if !errors.Is(err, amqpjms.ErrNotSent) {
+				return err
+			}
+			slog.Warn("cannot replay a letter", "error", err)
 		}
-		return client.Resend(ctx, amqpjms.Queue.Named(queue), letter, fresh)
+		source := []amqpjms.Entry{{Name: "DeadLetterSource", Value: queue}} // so that it can be replayed from parked
+		return giveUpIfFinal(client.Resend(ctx, parked, letter, &amqpjms.ResendOptions{NoExpiration: true, Properties: source}))
 	})
 }
 
@@ -86,6 +90,9 @@ func Bridge(ctx context.Context, from, to *amqpjms.Client, queue, dead amqpjms.D
 		asking, cancel := context.WithTimeout(ctx, 30*time.Second)
 		defer cancel()
 		answer, err := to.Request(asking, producer, &request)
+		if errors.Is(err, amqpjms.ErrNotSent) {
+			return giveUpIfFinal(err)
+		}
 		if err != nil {
 			return amqpjms.Permanent(err) // the responder may have acted, so do not ask again
 		}
@@ -109,7 +116,8 @@ func derive(v amqpjms.View, to amqpjms.Destination) (amqpjms.Producer, amqpjms.M
 		}
 	}
 	properties := slices.DeleteFunc(m.Properties, func(e amqpjms.Entry) bool {
-		return strings.HasPrefix(e.Name, "_AMQ_") || strings.HasPrefix(e.Name, "AMQ_SCHEDULED_")
+		describesBody := strings.HasPrefix(e.Name, "_AMQ_LARGE_")
+		return strings.HasPrefix(e.Name, "_AMQ_") && !describesBody || strings.HasPrefix(e.Name, "AMQ_SCHEDULED_")
 	})
 	return p, amqpjms.Message{Body: m.Body, Type: m.Type, GroupID: m.GroupID, Properties: properties}, err
 }

@@ -101,9 +101,23 @@ func TestReplayEndsAlthoughALetterStillFails(t *testing.T) {
 	})
 }
 
-func TestBridgeAsksOnlyOnce(t *testing.T) {
+func TestReplayKeepsTheOriginOfARefusedLetter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		s.send(t, "dead", "apples", 0, amqpjms.Entry{Name: "DeadLetterSource", Value: "orders"})
+		repair := s.broker.Fail(queue("orders"), amqpjmstest.Missing)
+		require.NoError(t, Replay(t.Context(), s.Client, queue("dead"), queue("parked"), "orders"))
+		repair()
+		require.NoError(t, Replay(t.Context(), s.Client, queue("parked"), queue("dead"), "orders"))
+		assert.Equal(t, []string{"apples"}, s.texts(t, "orders"))
+	})
+}
+
+func TestBridgeAsksOnceDespiteAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := newSite(t), newSite(t)
+		time.AfterFunc(45*time.Second, far.broker.Outage())
+		synctest.Wait()
 		go Bridge(t.Context(), near.Client, far.Client, queue("prices"), queue("dead"))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
