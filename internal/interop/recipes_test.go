@@ -83,6 +83,7 @@ func recipeRetry(t *testing.T, v *journeyVisit) {
 	if v.broker.product == rabbit {
 		require.NoError(t, v.management.declare(patiently(t), "wait", map[string]any{
 			"x-message-ttl": int32(2000), "x-dead-letter-exchange": "", "x-dead-letter-routing-key": orders.destination.Name,
+			"x-queue-type": "quorum", "x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish",
 		}))
 	}
 	var handled []time.Time

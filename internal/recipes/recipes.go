@@ -52,6 +52,7 @@ func Replay(ctx context.Context, client *amqpjms.Client, dead, parked amqpjms.De
 			}
 			slog.Warn("cannot replay a letter", "error", err)
 		}
+		slog.Warn("parking a letter", "origin", queue)
 		source := []amqpjms.Entry{{Name: "DeadLetterSource", Value: queue}} // so that it can be replayed from parked
 		return giveUpIfFinal(client.Resend(ctx, parked, letter, &amqpjms.ResendOptions{NoExpiration: true, Properties: source}))
 	})
@@ -65,7 +66,7 @@ func origin(letter amqpjms.View) string {
 		text(letter.Annotation("x-opt-ORIG-QUEUE")),   // Artemis
 		text(letter.Property("_AMQ_ORIG_QUEUE")),      // Artemis, if the sender did not use AMQP
 		text(letter.Annotation("x-last-death-queue")), // RabbitMQ
-		sentTo.Name, // Classic, Broker-J and amqpjmstest
+		sentTo.Name, // Broker-J, amqpjmstest, and Classic if it has not converted the message
 	)
 }
 
