@@ -42,7 +42,7 @@ func Replay(ctx context.Context, client *amqpjms.Client, dead, parked amqpjms.De
 	fresh := &amqpjms.ResendOptions{NoExpiration: true, Properties: []amqpjms.Entry{
 		{Name: "replay", Value: run}, {Name: "retries"}, {Name: "DeadLetterSource"}, {Name: "DeadLetterReason"},
 	}}
-	options := &amqpjms.ConsumeOptions{UntilEmpty: true, DeadLetter: parked}
+	options := &amqpjms.ConsumeOptions{UntilEmpty: true, Attempts: 3, DeadLetter: parked}
 	return client.Consume(ctx, amqpjms.Consumer{Destination: dead}, options, func(ctx context.Context, letter amqpjms.View) error {
 		queue := origin(letter)
 		if slices.Contains(queues, queue) && text(letter.Property("replay")) != run {
@@ -77,7 +77,8 @@ func text(v amqpjms.Value) string {
 }
 
 // Bridge moves the messages of a queue from one broker to the queue of that name at another, until ctx ends.
-// What it cannot move goes to dead, at the first broker.
+// A message that is expired, unsupported or malformed goes to dead, at the first broker, as does an unanswered
+// request. After any other error the message is retried without limit, so that an outage costs none.
 func Bridge(ctx context.Context, from, to *amqpjms.Client, queue, dead amqpjms.Destination) error {
 	options := &amqpjms.ConsumeOptions{Handlers: 16, DeadLetter: dead}
 	return from.Consume(ctx, amqpjms.Consumer{Destination: queue}, options, func(ctx context.Context, v amqpjms.View) error {
