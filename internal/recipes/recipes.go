@@ -77,8 +77,8 @@ func text(v amqpjms.Value) string {
 }
 
 // Bridge moves the messages of a queue from one broker to the queue of that name at another, until ctx ends.
-// A message that is expired, unsupported or malformed goes to dead, at the first broker, as does an unanswered
-// request. After any other error the message is retried without limit, so that an outage costs none.
+// A message that is expired, unsupported or malformed goes to dead, at the first broker, as does a request whose
+// answer does not come or cannot be passed back. After any other error the message is retried without limit.
 func Bridge(ctx context.Context, from, to *amqpjms.Client, queue, dead amqpjms.Destination) error {
 	options := &amqpjms.ConsumeOptions{Handlers: 16, DeadLetter: dead}
 	return from.Consume(ctx, amqpjms.Consumer{Destination: queue}, options, func(ctx context.Context, v amqpjms.View) error {
