@@ -71,6 +71,13 @@ func (p *Peer) reordersReturned() bool { return p.isRabbitMQ() || p.Product == p
 // more messages for the link than it may send.
 func (p *Peer) miscountsCredit() bool { return p.Product == productActiveMQ }
 
+// overshootsCredit reports whether it does harm to change a link's credit while the peer is using that credit. The
+// peer overlooks the messages that have left its queue and not yet reached the link. RabbitMQ 3 then sends too
+// many. Classic keeps the surplus for the link, and loses it with the link if the messages are pre-settled.
+func (p *Peer) overshootsCredit(preSettled bool) bool {
+	return p.Product == productRabbitMQ3 || preSettled && p.miscountsCredit()
+}
+
 // answersEveryDrain reports whether the peer also answers a drain without credit, after the messages on their way.
 func (p *Peer) answersEveryDrain() bool {
 	return p.Product == productRabbitMQ || p.Product == productBrokerJ

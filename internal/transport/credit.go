@@ -21,10 +21,11 @@ type crediting struct {
 	excess      excess
 }
 
-// A drain is the last call of [Link.Drain] that sent a flow.
+// A drain is the last call of [Link.Drain] or [Link.UseUpCredit] that sent a flow.
 type drain struct {
 	open, answered, last bool
 	received             int64 // when it was sent
+	noneAvailable        bool  // the peer has repeated the flow, and stated that it has no messages
 }
 
 // IssueCredit lets the peer send n more messages.
@@ -48,6 +49,18 @@ func (l *Link) WithdrawCredit(ctx context.Context) error {
 	l.withdrawn, l.withdrawing = true, true
 	l.conn.writeFlow(l.session, l)
 	return l.await(ctx, func() bool { return !l.withdrawing })
+}
+
+// UseUpCredit is like WithdrawCredit, but lets the peer send what it has for the credit that is left.
+func (l *Link) UseUpCredit(ctx context.Context) error {
+	l.conn.mu.Lock()
+	defer l.conn.mu.Unlock()
+	if l.hasCredit() && !l.drain.open {
+		l.drain = drain{open: true, received: l.received}
+		l.conn.writeFlow(l.session, l)
+	}
+	l.withdrawn = true
+	return l.await(ctx, func() bool { return !l.hasCredit() })
 }
 
 // Drain asks the peer to send what it has, and to use up the rest of the credit.
@@ -111,10 +124,22 @@ func (l *Link) followCount(f *frame) (restore bool) {
 		count++
 	}
 	ahead := f.number(flowCount, count) - count
-	if int32(ahead) <= 0 {
+	switch d := &l.drain; {
+	case int32(ahead) > 0:
+		l.count += ahead
+	case !d.open || !f.flag(flowDrain):
+		return false
+	case f.number(flowCredit, 1) > 0:
+		d.noneAvailable = f.number(flowAvailable, 1) == 0
+		return false
+	case d.noneAvailable:
+		// A quorum queue of RabbitMQ 3 repeats a drain, and then answers it. From the second drain on, it leaves
+		// the count as it was, even if it has messages. Only the repeated flow says whether it has any.
+		l.limit = l.count
+	default:
 		return false
 	}
-	l.count += ahead
+	l.wake()
 	if d := &l.drain; d.open && !l.hasCredit() {
 		d.open, d.answered = false, true
 		if d.last && d.received == l.received {

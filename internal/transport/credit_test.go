@@ -39,6 +39,47 @@ func TestDrain(t *testing.T) {
 	})
 }
 
+// A quorum queue of RabbitMQ 3 repeats a drain, and then answers without advancing the count.
+func TestDrainAnsweredWithTheOldCount(t *testing.T) {
+	type row struct {
+		repeat func(*duet)
+		empty  bool
+	}
+	withDuets(t, map[string]row{
+		"no message is available": {func(d *duet) { d.flow(0, 100, u(7), u(10), u(0), yes) }, true},
+		"messages are available":  {func(d *duet) { d.flow(0, 100, u(7), u(10), u(5), yes) }, false},
+		"the number is missing":   {func(d *duet) { d.flow(0, 100, u(7), u(10), null, yes) }, false},
+		"an earlier flow":         {func(d *duet) { d.flow(0, 100, u(7), u(10), u(0), no) }, false},
+		"no repeated flow":        {func(*duet) {}, false},
+	}, func(d *duet, r row) {
+		l := d.receiver()
+		require.True(d.t, l.Drain(0, true))
+		r.repeat(d)
+		answered, _ := l.Drained()
+		require.False(d.t, answered)
+		d.flow(0, 100, u(7), u(0), u(0), yes)
+		_, empty := l.Drained()
+		require.Equal(d.t, r.empty, empty)
+	})
+}
+
+func TestUseUpCredit(t *testing.T) {
+	withDuets(t, map[string]func(*duet){
+		"by an answer": func(d *duet) { d.flow(0, 100, u(17), u(0), null, yes) },
+		"by messages":  func(d *duet) { d.deliver(1, 2, 3, 4, 5, 6, 7, 8, 9) },
+	}, func(d *duet, useUp func(*duet)) {
+		l := d.receiver()
+		usedUp := start(func() error { return l.UseUpCredit(d.soon()) })
+		require.Equal(d.t, "7 10 true", d.linkFlow())
+		d.flow(0, 100, u(7), u(10), u(0), yes)
+		d.deliver(0)
+		require.Empty(d.t, usedUp)
+		useUp(d)
+		require.NoError(d.t, <-usedUp)
+		require.Len(d.t, d.heard(performFlow), 2)
+	})
+}
+
 func TestGrantedAfterAnswerOvertakesMessage(t *testing.T) {
 	type row struct {
 		last    bool

@@ -1,0 +1,112 @@
+package clienttest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/require"
+)
+
+// These tests are about brokers that miscount if a link's credit changes while they are using it.
+
+func preSettledQueue() amqpjms.Consumer {
+	return amqpjms.Consumer{Destination: amqpjms.Queue.Named("q"), PreSettled: true}
+}
+
+func TestCreditIsToppedUpUnlessTheBrokerOvershoots(t *testing.T) {
+	for _, tt := range []struct {
+		peer               amqpjms.Peer
+		preSettled, topsUp bool
+	}{
+		{amqpjms.ActiveMQ(), true, false},
+		{amqpjms.ActiveMQ(), false, true},
+		{amqpjms.RabbitMQ3(), true, false},
+		{amqpjms.RabbitMQ3(), false, false},
+		{amqpjms.RabbitMQ(), true, true},
+		{amqpjms.Artemis(), true, true},
+	} {
+		t.Run(fmt.Sprint(tt.peer.Product, ", pre-settled ", tt.preSettled), func(t *testing.T) {
+			withScriptedPeer(t, func(t *testing.T, p *scriptedPeer) {
+				p.options.Peer = tt.peer
+				p.dial()
+				from := fromQueue("q")
+				from.PreSettled = tt.preSettled
+				inBackground(func() error {
+					return p.Consume(p.ctx, from, &amqpjms.ConsumeOptions{Held: 10}, func(context.Context, amqpjms.View) error { return nil })
+				})
+				for id := range uint32(9) {
+					p.say(0, hexTransfer(id)+hexText("x"))
+				}
+				limit, _ := p.lastFlow()
+				require.Equal(t, tt.topsUp, limit > 10)
+				p.say(0, hexTransfer(9)+hexText("x"))
+				limit, _ = p.lastFlow()
+				require.Greater(t, limit, uint32(10))
+			})
+		})
+	}
+}
+
+func TestPreSettledStopLeavesTheCreditUntilClassicIsSilent(t *testing.T) {
+	withScriptedPeer(t, func(t *testing.T, p *scriptedPeer) {
+		p.product = namedClassic
+		p.dial()
+		ctx, stop := context.WithCancel(p.ctx)
+		handled := new(journal)
+		done := inBackground(func() error {
+			return p.Consume(ctx, preSettledQueue(), &amqpjms.ConsumeOptions{Held: 10}, func(_ context.Context, v amqpjms.View) error {
+				fmt.Fprint(handled, textIn(v))
+				return nil
+			})
+		})
+		stop()
+		for id := range uint32(2) {
+			time.Sleep(300 * time.Millisecond)
+			p.say(0, hexTransfer(id, hexTrue)+hexText("slow"))
+		}
+		require.Len(t, p.heard(codeFlow), 1)
+		limit, answer := p.awaitDrain(0)
+		require.EqualValues(t, 10, limit, "less credit would strand a message that has left the queue")
+		time.Sleep(time.Second)
+		p.say(0, hexTransfer(2, hexTrue)+hexText("late"), answer)
+		require.NoError(t, <-done)
+		require.Equal(t, "slow slow late", handled.String())
+	})
+}
+
+func TestBlockedGroupHoldsUpNoOtherWithoutTopUps(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.options.Peer = amqpjms.RabbitMQ3()
+		g.dial()
+		g.publish("/amq/queue/q", append(slices.Repeat([]string{"stuck/"}, 100), slices.Repeat([]string{"other/"}, 1000)...)...)
+		g.consume(fromQueue("q"), nil, func(_ context.Context, v amqpjms.View) error {
+			if textIn(v) == "stuck/" {
+				return errors.New("stuck")
+			}
+			return nil
+		})
+		time.Sleep(10 * time.Second)
+		require.Equal(t, 1000, strings.Count(g.handled.String(), "other/"))
+	})
+}
+
+func TestBatchesFillWithoutTopUps(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Product = namedClassic
+		g.dial()
+		g.publish("queue://q", slices.Repeat([]string{"x"}, 1000)...)
+		var sizes []int
+		o := &amqpjms.ConsumeOptions{Batch: 100, BatchWait: time.Hour, Limit: 1000}
+		require.NoError(t, g.ConsumeBatches(g.within(time.Minute), preSettledQueue(), o, func(_ context.Context, views []amqpjms.View) error {
+			sizes = append(sizes, len(views))
+			return nil
+		}))
+		require.Equal(t, slices.Repeat([]int{100}, 10), sizes)
+	})
+}

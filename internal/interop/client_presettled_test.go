@@ -1,0 +1,64 @@
+//go:build interop
+
+package interop
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/testsize"
+	"github.com/stretchr/testify/require"
+)
+
+func TestClientLosesNoPreSettledMessage(t *testing.T) { onQueues(t, losesNoPreSettledMessage) }
+
+// losesNoPreSettledMessage ends a pre-settled consumer halfway through a queue. Each message must be handled or
+// still be queued.
+func losesNoPreSettledMessage(t *testing.T, s *site, q node) {
+	const count = 600
+	for _, tt := range []struct {
+		name    string
+		options amqpjms.ConsumeOptions
+		latency time.Duration
+	}{
+		{"limit", amqpjms.ConsumeOptions{Limit: count / 2}, 0},
+		{"limit or empty", amqpjms.ConsumeOptions{Limit: count / 2, UntilEmpty: true}, 0},
+		{"stop", amqpjms.ConsumeOptions{}, 0},
+		{"stop with a small window", amqpjms.ConsumeOptions{Held: 50}, 0},
+		{"stop over a slow network", amqpjms.ConsumeOptions{}, 80 * time.Millisecond},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			direct, proxy := s.service(t), startSlowProxy(t, s.hostPort, tt.latency, withoutTaps)
+			c := dialService(t, s.broker.urlAt("amqp", proxy.hostPort), amqpjms.ClientOptions{})
+			for round := range testsize.Pick(2, 20) {
+				want, ms := oneGroup(count + 1)
+				_, err := direct.SendAll(patiently(t), amqpjms.Producer{Destination: q.destination, Mode: amqpjms.NonPersistent}, ms[:count])
+				require.NoError(t, err)
+				var mu sync.Mutex
+				var got []serial
+				consume := func(c service, from amqpjms.Consumer, o amqpjms.ConsumeOptions, stopAt serial) {
+					ctx, stop := context.WithCancel(patiently(t))
+					defer stop()
+					require.NoError(t, c.Consume(ctx, from, &o, func(_ context.Context, v amqpjms.View) error {
+						mu.Lock()
+						defer mu.Unlock()
+						n := must(serialOf(v))
+						got = append(got, n)
+						if n == stopAt && o.Limit == 0 {
+							stop()
+						}
+						return nil
+					}))
+				}
+				consume(c, amqpjms.Consumer{Destination: q.destination, PreSettled: true}, tt.options, serial(count/2-round*15))
+				direct.send(t, amqpjms.Producer{Destination: q.destination, Mode: amqpjms.NonPersistent}, ms[count])
+				consume(direct, q.consumer(), amqpjms.ConsumeOptions{}, count)
+				require.Equal(t, len(want), len(got), "messages in round %d", round)
+				require.ElementsMatch(t, want, got)
+			}
+		})
+	}
+}
