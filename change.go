@@ -229,7 +229,14 @@ func (c *mapChange) add(dst []byte) (_ []byte, err error) {
 // property, as in a View, but is not valid [amqp 3.2.5], so a new value gets a new key.
 func readName(r *wire.Reader, kind SectionKind) (name []byte, valid bool) {
 	if kind != SectionApplicationProperties {
-		return r.Name(), true
+		if r.Next() != wire.String {
+			return r.Name(), true
+		}
+		name, _ = RawValue(r.Value()).text(wire.String)
+		if !mayHaveStringKey(string(name)) {
+			return nil, false
+		}
+		return name, false
 	}
 	key := RawValue(r.Value())
 	if name, valid = key.text(wire.String); !valid {

@@ -8,9 +8,6 @@ import (
 
 // This file holds what Peer.Product says about the sources that consumers attach to.
 
-// annotationStreamOffset is the offset of a message in a stream of RabbitMQ.
-const annotationStreamOffset = "x-stream-offset"
-
 // annotationSequenceNumber is unique in a queue or topic of Service Bus (Microsoft, "Message sequencing and
 // timestamps"; the name is from azservicebus/message.go of its Go SDK).
 const annotationSequenceNumber = "x-opt-sequence-number"

@@ -423,6 +423,13 @@ func (m *RawMessage) ApplicationProperty(name string) (RawValue, error) {
 	return m.find(m.ApplicationProperties, wire.String, name, true)
 }
 
+// annotationStreamOffset is the offset of a message in a stream of RabbitMQ.
+const annotationStreamOffset = "x-stream-offset"
+
+// mayHaveStringKey reports whether an annotation counts even if its key is a string, which AMQP forbids
+// [amqp 3.2.10]. RabbitMQ 3 writes the offset so.
+func mayHaveStringKey(annotation string) bool { return annotation == annotationStreamOffset }
+
 // annotationNumber returns a message annotation as a number.
 func (m *RawMessage) annotationNumber(name string) (n number, err error) {
 	var r wire.Reader
@@ -510,6 +517,9 @@ func (m *RawMessage) find(section []byte, keys wire.Type, name string, strict bo
 
 // findNull is find, but returns an encoded null. With strict, keys of another type are errors.
 func (m *RawMessage) findNull(section []byte, keys wire.Type, name string, strict bool) (v RawValue, err error) {
+	if mayHaveStringKey(name) {
+		keys = wire.String
+	}
 	var r wire.Reader
 	if keys == wire.Symbol && seekSymbol(&r, section, name) || keys == wire.String && seekString(&r, section, name, strict) {
 		v = r.Value()

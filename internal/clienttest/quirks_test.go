@@ -287,3 +287,22 @@ func TestServiceBusAsksOnlyForASessionFilterThatIsMissing(t *testing.T) {
 		require.Equal(t, 1, g.frames("attach", ""))
 	})
 }
+
+// RabbitMQ 3 writes the key of a stream's offset as a string.
+func TestStreamOffsetWithAStringKey(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.options.Peer = amqpjms.RabbitMQ3()
+		g.dial()
+		const event = "\x00\x53\x72\xc1\x14\x02\xa1\x0fx-stream-offset\x53\x07" + "\x00\x53\x77\xa1\x01x"
+		g.broker.Publish("/amq/queue/stream", []byte(event))
+		g.consume(fromQueue("stream"), nil, nil)
+		g.broker.Cut()
+		time.Sleep(time.Minute)
+		require.Equal(t, 1, g.frames("attach", "rabbitmq:stream-offset-spec\x53\x08"))
+
+		v := viewOfBytes([]byte(event), time.Now())
+		require.EqualValues(t, 7, must(v.Annotation("x-stream-offset").Long()))
+		require.NoError(t, g.Forward(g.within(time.Minute), amqpjms.Queue.Named("copies"), v))
+		require.NotContains(t, g.stored("/amq/queue/copies")[0].Annotations, "x-stream-offset")
+	})
+}
