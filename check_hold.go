@@ -38,8 +38,11 @@ type hold struct {
 	ignored spelling // a schedule that the peer ignores, beside a delay that needs a plugin
 }
 
+// sameDelay is how many milliseconds two forms of one delay may differ, as a sender can read its clock for each.
+const sameDelay = 1000
+
 // holdAt returns whether a peer holds the message back, if it is sent at a time in milliseconds. If the message has
-// several requests, the safest delay decides, unless it ends before the JMSDeliveryTime. Without a delay, the safest
+// several requests, the safest delay decides, unless it ends well before the JMSDeliveryTime. Without a delay, the safest
 // schedule decides.
 func (m *RawMessage) holdAt(p *Peer, now int64) hold {
 	var delay, schedule hold
@@ -50,7 +53,7 @@ func (m *RawMessage) holdAt(p *Peer, now int64) hold {
 			return
 		}
 		deliveryTime = cmp.Or(deliveryTime, r.until)
-		if r.until >= deliveryTime {
+		if r.until >= deliveryTime-sameDelay {
 			delay = delay.orSafer(r)
 		}
 	})

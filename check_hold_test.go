@@ -37,6 +37,10 @@ func TestCheckAndCompleteAgreeOnWhatIsHeld(t *testing.T) {
 		{"ignored form beside a supported one", BrokerJ(), amqp.Annotations{at: sent + hour, in: hour}, nil, false},
 		{"wrong type beside a delay that is as long", Artemis(), amqp.Annotations{at: *afterSend(hour), in: hour}, nil, false},
 		{"wrong type beside a shorter delay", Artemis(), amqp.Annotations{at: *afterSend(hour), in: int64(1000)}, nil, true},
+		{"two readings of the clock", ServiceBus(), amqp.Annotations{AnnotationEnqueueTime: *afterSend(hour), at: sent + hour + 1}, nil, false},
+		{"two forms a second apart", ServiceBus(), amqp.Annotations{AnnotationEnqueueTime: *afterSend(hour), at: sent + hour + 1000}, nil, false},
+		{"wrong type beside a delay that is a second shorter", Artemis(), amqp.Annotations{at: *afterSend(hour), in: hour - 1000}, nil, false},
+		{"wrong type beside a delay that is over a second shorter", Artemis(), amqp.Annotations{at: *afterSend(hour), in: hour - 1001}, nil, true},
 		{"supported form that the Peer does not name", Peer{Product: productArtemis, Delay: DelayEnqueueTime}, amqp.Annotations{in: hour}, nil, false},
 		{"ignored form that is over", BrokerJ(), amqp.Annotations{in: int64(0)}, nil, false},
 	} {
