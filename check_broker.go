@@ -105,7 +105,7 @@ func (m *RawMessage) findings(peer *Peer, now int64) (found []finding) {
 	if table == nil {
 		return nil
 	}
-	var counts [max(len(artemisFaults), len(classicFaults), len(brokerJFaults), len(rabbitFaults))]int
+	var counts [max(len(artemisFaults), len(classicFaults), len(brokerJFaults), len(rabbitFaults), len(rabbit3Faults))]int
 	for p := range m.parts(now) {
 		for i := range table {
 			f := &table[i]

@@ -21,7 +21,16 @@ func (p part) hasWrongType() bool {
 // isWrongID reports whether an id has a type that no id may have [amqp 3.2.11 to 3.2.14].
 func (p part) isWrongID() bool {
 	const idTypes typeSet = 1<<wire.String | 1<<wire.Ulong | 1<<wire.UUID | 1<<wire.Binary
-	return typeOfField(p.field) == wire.None && !idTypes.has(p.typ)
+	return p.isID() && !idTypes.has(p.typ)
+}
+
+func (p part) isID() bool { return typeOfField(p.field) == wire.None }
+
+// exceedsShortString reports whether a field is too long for its counterpart in AMQP 0-9-1.
+func (p part) exceedsShortString() bool {
+	r := wire.NewReader(p.value[1:])
+	isShortString := p.isID() || p.field == FieldReplyTo || p.field == FieldContentType || p.field == FieldContentEncoding
+	return isShortString && len(r.ElementData(p.value[0])) > math.MaxUint8
 }
 
 func (p part) hasNoSymbolKey() bool { return p.key.typ() != wire.Symbol }

@@ -3,7 +3,8 @@ package amqpjms
 import "github.com/amqpjms/amqpjms/internal/wire"
 
 // This file is the table of what each broker cannot take. TestCensus in internal/interop proves each row on
-// the brokers, and fails if one mistreats a message for which there is no row.
+// the brokers, and fails if one mistreats a message for which there is no row. RabbitMQ 3 has no census, only a
+// test of its rows.
 
 // faults returns the rows of the peer's product.
 func (p *Peer) faults() []fault {
@@ -16,6 +17,8 @@ func (p *Peer) faults() []fault {
 		return brokerJFaults[:]
 	case productRabbitMQ:
 		return rabbitFaults[:]
+	case productRabbitMQ3:
+		return rabbit3Faults[:]
 	}
 	return nil
 }
@@ -131,4 +134,12 @@ var rabbitFaults = [...]fault{ // amqp10_framing, amqp10_binary_parser, mc_amqp,
 	{in: inAnnotation, types: floatTypes | nestingTypes, has: part.holdsNoErlangNumber, harm: harmMayBeFatal,
 		effect: "a decimal, NaN or infinity" + endsConsumers + " (in 4.0)", remedy: sendAsText},
 	{in: inField, has: func(p part) bool { return p.field == FieldUserID && p.hasWrongType() }, harm: harmFatal, effect: "not a binary" + endsSender, remedy: haveSenderMend},
+}
+
+var rabbit3Faults = [...]fault{ // rabbit_amqp1_0_message, which converts each message to AMQP 0-9-1
+	{in: inField, types: 1 << wire.Ulong, has: part.isID, harm: harmMayBeFatal,
+		effect: "a ulong" + endsSender + " (at a queue of 3.13, or a stream of 3.10)", remedy: "send a string or a uuid"},
+	{in: inField, types: textTypes, has: part.exceedsShortString, harm: harmMayBeFatal,
+		effect: "more than 255 bytes" + endsSender + " (at a queue of 3.13)", remedy: "shorten it"},
+	{in: inKeys | inDeliveryAnnotation, harm: harmFatal, effect: "a section of delivery annotations" + endsSender, remedy: "leave it out"},
 }

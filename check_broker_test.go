@@ -1,6 +1,7 @@
 package amqpjms
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -39,6 +40,11 @@ func TestFindings(t *testing.T) {
 		{"reserved key", RabbitMQ(), `00 53 72 c1 05 02 a3 01 "k" 41` + body, `annotation "k": a key that does not start with x-`},
 		{"reserved key", RabbitMQ3(), `00 53 72 c1 05 02 a3 01 "k" 41` + body, ""},
 		{"null", RabbitMQ(), `00 53 72 c1 07 02 a3 03 "x-k" 40` + body, `annotation "x-k": null`},
+		{"ulong id", RabbitMQ3(), `00 53 73 c0 03 01 53 07` + body, "field message-id: a ulong"},
+		{"ulong id", RabbitMQ(), `00 53 73 c0 03 01 53 07` + body, ""},
+		{"id of 255 bytes", RabbitMQ3(), `00 53 73 d0 00000108 00000001 b1 000000ff` + strings.Repeat(" 78", 255) + body, ""},
+		{"id of 256 bytes", RabbitMQ3(), `00 53 73 d0 00000109 00000001 b1 00000100` + strings.Repeat(" 78", 256) + body, "field message-id: more than 255 bytes"},
+		{"delivery annotation", RabbitMQ3(), `00 53 71 c1 07 02 a3 03 "x-k" 41` + body, "delivery-annotation keys: a section"},
 
 		{"one section and a footer", ActiveMQ(), data + footer, ""},
 		{"two sections", ActiveMQ(), data + data, "message body: two sections: a redelivery has only the first"},

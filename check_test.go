@@ -83,6 +83,7 @@ func TestCheck(t *testing.T) {
 		}},
 		{"long id", RabbitMQ3(), header + `00 53 73 d0 00000109 00000001 b1 00000100 "` + strings.Repeat("i", 256) + `"` + body, []string{
 			"message-id: RabbitMQ 3: longer than 255 bytes: AMQP 0-9-1 clients get it in a header",
+			"message-id: RabbitMQ 3: more than 255 bytes: ends the sender's link, session or connection (at a queue of 3.13)",
 		}},
 		{"invalid type of id", Artemis(), header + `00 53 73 c0 03 01 54 05` + body, []string{
 			"message-id: AMQP 1.0: id at byte 0: got int, want string, ulong, uuid or binary",
