@@ -146,7 +146,7 @@ func (p *parser) unexpected() {
 	case t.kind == tokenBad && p.text[t.at] == '\'':
 		p.fail(t.at, "string without closing quote")
 	case t.kind == tokenBad && s == `"`:
-		p.fail(t.at, `unexpected "\"": a string has single quotes`)
+		p.fail(t.at, `unexpected "\"": JMS has no quoted names, and a string has single quotes`)
 	case t.kind == tokenBad && s == "!":
 		p.fail(t.at, `unexpected "!": not equal is <>`)
 	case s == "*" && t.at > 0 && p.text[t.at-1] == '/':

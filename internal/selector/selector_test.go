@@ -38,7 +38,7 @@ func TestErrors(t *testing.T) {
 		{"a\u00a0= 5", `at byte 1: unexpected "\u00a0"`},
 		{"\U00010000 = 5", "at byte 0: unexpected \"\U00010000\""}, // Java looks at UTF-16 code units
 		{"a = 'b", "at byte 4: string without closing quote"},
-		{`"a" = 5`, `at byte 0: unexpected "\"": a string has single quotes`},
+		{`"a" = 5`, `at byte 0: unexpected "\"": JMS has no quoted names, and a string has single quotes`},
 		{"a != 5", `at byte 2: unexpected "!": not equal is <>`},
 		{"a /* b */ = 5", `at byte 3: unexpected "*": there are no comments`},
 		{"a = 08", "at byte 4: number 08: starts with 0, so it is octal"},

@@ -28,6 +28,7 @@ func inFlagTerms(text string) string {
 		"Producer.Peer":               "-peer",
 		"ClientOptions.Peer":          "-peer",
 		"ClientOptions.Conn.HostName": "-vhost",
+		"Consumer.AnySelector":        "-any-selector",
 		"Consumer.Selector":           "-selector",
 	}
 	text = quotedOrGoName.ReplaceAllStringFunc(text, func(name string) string { return cmp.Or(flags[name], name) })

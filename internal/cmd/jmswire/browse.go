@@ -21,6 +21,7 @@ func browse(s streams, args []string) int {
 	b := &browser{printer: printerFlags(s, flags), consumer: amqpjms.Consumer{Browse: true}}
 	durationFlag(flags, &b.idle, "idle", 0, "end after this `duration` without a message (default: when the broker says that it has no more)")
 	flags.StringVar(&b.consumer.Selector, "selector", "", "show only messages that match this JMS `selector`")
+	flags.BoolVar(&b.consumer.AnySelector, "any-selector", false, "pass the selector to the broker unchecked, for syntax that JMS lacks")
 	if code, ok := parse(flags, args); !ok {
 		return code
 	}

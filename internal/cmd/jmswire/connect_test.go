@@ -3,6 +3,7 @@ package main
 import (
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 
@@ -68,6 +69,24 @@ func TestSendTakesTheURLsOfDial(t *testing.T) {
 		require.Equal(t, amqptest.Login{Connection: last, User: "user", Password: b.Password, Hostname: hostName}, b.Logins()[last], url)
 	}
 	require.Len(t, b.Messages("q"), 3)
+}
+
+func TestBrowsePassesOnABrokersOwnSelector(t *testing.T) {
+	const selector = `"report.site"='north'`
+	b := &amqptest.Broker{Product: artemis}
+	url := serve(t, b)
+	sent := func() bool {
+		return slices.ContainsFunc(b.Frames(), func(f amqptest.Frame) bool { return strings.Contains(string(f.Body), selector) })
+	}
+	code, _, errs := jmswire("", "browse", "-selector", selector, url, "q")
+	require.Equal(t, exitInput, code)
+	require.Contains(t, errs, "JMS has no quoted names")
+	require.Contains(t, errs, "set -any-selector")
+	require.False(t, sent())
+
+	code, _, errs = jmswire("", "browse", "-any-selector", "-selector", selector, url, "q")
+	require.Equal(t, exitOK, code, errs)
+	require.True(t, sent())
 }
 
 func TestBrowseEnds(t *testing.T) {
