@@ -171,7 +171,10 @@ func TestConsumeTxKeepsTheAttemptsOfOthersAfterARefusedCommit(t *testing.T) {
 			return errors.New("no luck")
 		}))
 		require.ElementsMatch(t, []string{"failing", "poison"}, g.queued("dead"))
-		require.Equal(t, 4, failures)
+		// If a refusal keeps the dead letter from being committed, the last attempt is repeated, but no earlier one.
+		lastAttempts := strings.Count(g.logs.String(), `to="queue dead" error="no luck"`)
+		require.Contains(t, []int{1, 2}, lastAttempts)
+		require.Equal(t, 3+lastAttempts, failures)
 	})
 }
 
