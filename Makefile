@@ -23,6 +23,8 @@
 #
 # interop           runs live tests with ActiveMQ Classic, Broker-J, Artemis, RabbitMQ 4.2 and a JMS application
 # interop-rabbitmq  runs them with RabbitMQ 4.0 and 4.3
+# interop-old       runs the table of features and the Client's tests on the oldest tested versions; some 15 minutes.
+#                   OLD='classic-5.18.7 artemis-2.28.0 jms-1.13.0' runs others
 # interop-clusters  runs the tests with several brokers, and the ledger across a failover of each cluster
 # interop-ledger    sends 100,000 messages in 1,000 groups through Clients under faults, on each
 #                   broker of make interop, and 20,000 through transactions
@@ -42,7 +44,7 @@ FIRST  ?= 1
 # -race needs a supported platform, cgo and a C compiler.
 race = $(shell $(GO) list -race unsafe >/dev/null 2>&1 && set -- $$($(GO) env CC) && command -v "$$1" >/dev/null && echo -race)
 
-.PHONY: demo test test-store bench-store race test-long simulate staticcheck compatible format vet build unit fuzz lint bench bench-peers bench-client jvm broker ask interop-java interop interop-rabbitmq interop-clusters interop-ledger interop-workers
+.PHONY: demo test test-store bench-store race test-long simulate staticcheck compatible format vet build unit fuzz lint bench bench-peers bench-client jvm broker ask interop-java interop interop-old interop-rabbitmq interop-clusters interop-ledger interop-workers
 
 demo:
 	@$(GO) run ./internal/cmd/jmswire demo
@@ -151,7 +153,18 @@ interop-java:
 
 # -v prints the table of results. The tests report missing programs.
 interop:
-	$(GO) test -tags interop -count=1 -v -parallel 4 -timeout 50m -skip '^(TestRabbitMQ|TestWorkers|TestClusterLong.*)$$' ./internal/interop
+	$(GO) test -tags interop -count=1 -v -parallel 4 -timeout 50m -skip '^(TestRabbitMQ|TestOld.*|TestWorkers|TestClusterLong.*)$$' ./internal/interop
+
+OLD ?= classic-5.17.6 artemis-2.21.0 brokerj-8.0.6 rabbitmq-3.13.7 jms-0.61.0
+
+# The run leaves out the tests and subtests that need RabbitMQ 4, a client of another protocol, or the newest Artemis.
+old_tests = ^Test(Interop|Old|Client|UntilEmpty|SendAll|Batch|Limit|Redeliver|Tx|Transact|ConsumeTx|Ledger|Jmswire)
+new_tests = RabbitMQ|Stream|Exchange|MemoryAlarm|SessionLimit|DeletedQueue|PartlyRefused|WithoutSubscribers|Unsupported|Mechanisms
+new_subtests = ^(R4|quorum|core|OpenWire)
+
+interop-old:
+	INTEROP_OLD='$(OLD)' $(GO) test -tags interop -count=1 -v -parallel 4 -timeout 50m -run '$(old_tests)' \
+		-skip '^Test[^O].*($(new_tests))|^Test[^O]/$(new_subtests)|^Test[^O]//$(new_subtests)' ./internal/interop
 
 interop-rabbitmq:
 	$(GO) test -tags interop -count=1 -v -timeout 25m -run '^TestRabbitMQ$$' ./internal/interop

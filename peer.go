@@ -151,13 +151,13 @@ type Peer struct {
 	CorrelationIDs IDForm // spelling in selectors
 }
 
-// Artemis returns the peer ActiveMQ Artemis (2.40.0 to 2.55.0).
+// Artemis returns the peer ActiveMQ Artemis (2.21.0 to 2.55.0).
 func Artemis() Peer {
 	return Peer{Product: productArtemis, Delay: DelayAbsolute, CorrelationIDs: IDFormJMS,
 		Topics: true, Shares: true, Selects: true, Browses: true, TemporaryQueues: true, TemporaryTopics: true}
 }
 
-// ActiveMQ returns the peer ActiveMQ Classic (6.2.2 to 6.3.1). It delays only if the broker has
+// ActiveMQ returns the peer ActiveMQ Classic (5.17.6 to 6.3.1). It delays only if the broker has
 // schedulerSupport="true", which is not the default. Otherwise it delivers a delayed message at once,
 // although it offers DELAYED_DELIVERY.
 func ActiveMQ() Peer {
@@ -165,7 +165,7 @@ func ActiveMQ() Peer {
 		Topics: true, Selects: true, Browses: true, TemporaryQueues: true, TemporaryTopics: true}
 }
 
-// BrokerJ returns the peer Apache Qpid Broker-J (9.2.1 to 10.1.0). It delays only on queues with
+// BrokerJ returns the peer Apache Qpid Broker-J (8.0.6 to 10.1.0). It delays only on queues with
 // the attribute holdOnPublishEnabled.
 func BrokerJ() Peer {
 	return Peer{Product: productBrokerJ, Delay: DelayAbsolute, RequeuesRejected: true, CorrelationIDs: IDFormBare,
@@ -179,8 +179,8 @@ func RabbitMQ() Peer {
 	return Peer{Product: productRabbitMQ, Delay: DelayNone, QueuePrefix: "/queues/", TopicPrefix: "/exchanges/amq.topic/", PercentEncoded: true}
 }
 
-// RabbitMQ3 returns the peer RabbitMQ 3 with its AMQP 1.0 plugin (3.10.8), which has different
-// addresses. It cannot delay.
+// RabbitMQ3 returns the peer RabbitMQ 3 with its AMQP 1.0 plugin (3.10.8 to 3.13.7), which has
+// different addresses. It cannot delay.
 func RabbitMQ3() Peer {
 	return Peer{Product: productRabbitMQ3, Delay: DelayNone, QueuePrefix: "/amq/queue/", TopicPrefix: "/topic/"}
 }

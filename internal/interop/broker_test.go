@@ -44,7 +44,7 @@ func activeMQ() broker {
 	return broker{
 		name:    "AMQ",
 		product: "ActiveMQ Classic",
-		version: "6.3.1",
+		version: versionOf("classic", "6.3.1"),
 		configure: func(t testing.TB) *server {
 			return embeddedActiveMQ(t)
 		},
@@ -56,7 +56,7 @@ func brokerJ() broker {
 	return broker{
 		name:    "BJ",
 		product: "Qpid Broker-J",
-		version: "10.1.0",
+		version: versionOf("brokerj", "10.1.0"),
 		configure: func(t testing.TB) *server {
 			return embedded(t, "EmbeddedBrokerJ")
 		},
@@ -72,7 +72,7 @@ func artemis() broker {
 	return broker{
 		name:    "ART",
 		product: "ActiveMQ Artemis",
-		version: "2.55.0",
+		version: versionOf("artemis", "2.55.0"),
 		configure: func(t testing.TB) *server {
 			return embedded(t, "EmbeddedArtemis")
 		},

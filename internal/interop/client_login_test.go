@@ -31,7 +31,7 @@ func startBrokerJWith(t *testing.T, port string, configuration []byte) {
 // Without TLS, neither provider offers PLAIN. Broker-J's initial configuration has one of the type Plain.
 func TestClientLogsInWithSCRAMAtBrokerJ(t *testing.T) {
 	const configuration = `{
-		"name": "broker", "modelVersion": "9.0",
+		"name": "broker", "modelVersion": "8.0",
 		"authenticationproviders": [
 			{"name": "scram", "type": "SCRAM-SHA-256", "users": %[6]s},
 			{"name": "plain", "type": "Plain", "users": %[3]s}],

@@ -72,7 +72,7 @@ func TestClientVirtualHostAtRabbitMQ(t *testing.T) {
 // it refuses one.
 func TestClientVirtualHostAtBrokerJ(t *testing.T) {
 	const configuration = `{
-		"name": "broker", "modelVersion": "9.0",
+		"name": "broker", "modelVersion": "8.0",
 		"authenticationproviders": [{"name": "anonymous", "type": "Anonymous"}],
 		"ports": [
 			{"name": "lenient", "port": %s, "type": "AMQP", "bindingAddress": "127.0.0.1", "authenticationProvider": "anonymous",

@@ -75,7 +75,7 @@ func onEach(t *testing.T, brokers ...broker) {
 				}
 				results.run(t, b, f.name, func(t *testing.T) string {
 					a.connect(t, c.url())
-					return judge(t, known[f.name].of(b), f.run(t, &site{client: c.again(t), app: a, name: f.name}))
+					return judge(t, b.differsIn(f), f.run(t, &site{client: c.again(t), app: a, name: f.name}))
 				})
 			}
 		})

@@ -39,12 +39,15 @@ func buildJava() error {
 	if out, err := mvn.CombinedOutput(); err != nil {
 		return fmt.Errorf("mvn compile: %w\n%s", err, out)
 	}
+	if out, err := exec.Command("java/old/build.sh", oldReleases()...).CombinedOutput(); err != nil {
+		return fmt.Errorf("java/old/build.sh: %w\n%s", err, out)
+	}
 	return nil
 }
 
 // java returns the command for a Java main class.
 func java(class string, args ...string) *exec.Cmd {
-	target := filepath.Join("java", "target")
+	target := javaTarget(class)
 	classpath := filepath.Join(target, "classes") + string(os.PathListSeparator) + filepath.Join(target, "lib", "*")
 	// These processes live for seconds: keep them small and quick to start.
 	java := []string{"-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",

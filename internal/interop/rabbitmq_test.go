@@ -79,7 +79,12 @@ func installedRabbitMQ() broker {
 // rabbitCommand returns a command that finds the programs of installedRabbitMQ. As for env(1), the
 // arguments may begin with variables.
 func rabbitCommand(t testing.TB, args ...string) *exec.Cmd {
-	path := filepath.Join(cache(t), "rabbitmq", "bin") + string(os.PathListSeparator) + os.Getenv("PATH")
+	return commandFrom(filepath.Join(cache(t), "rabbitmq"), args...)
+}
+
+// commandFrom is like rabbitCommand, for the programs that are installed in a directory.
+func commandFrom(dir string, args ...string) *exec.Cmd {
+	path := filepath.Join(dir, "bin") + string(os.PathListSeparator) + os.Getenv("PATH")
 	return exec.Command("env", append([]string{"PATH=" + path}, args...)...)
 }
 

@@ -1,0 +1,48 @@
+#!/usr/bin/env bash
+# build.sh PRODUCT-VERSION... puts the jars and the launcher of each product in ../target/old/PRODUCT-VERSION.
+# The launchers are those of ../src, without the few calls that old versions lack.
+set -eu
+cd "$(dirname "$0")/.."
+
+# take SED-SCRIPT FILE... copies files to the product's directory, and edits them on the way.
+take() {
+	for file in "${@:2}"; do
+		sed "$1" "$file" >"$dir/classes/interop/${file##*/}"
+	done
+}
+
+for name; do
+	product=${name%%-*} version=${name#*-} dir=$PWD/target/old/$name src=src/main/java/interop
+	[ "$product" != rabbitmq ] || continue # its tests install it
+	rm -rf "$dir/classes"
+	mkdir -p "$dir/classes/interop"
+	take '' $src/{Options,UntilClosed,Joined}.java
+	case $product in
+	classic)
+		take '' $src/EmbeddedActiveMQ.java
+		;;
+	artemis)
+		take 's/SimpleString\.of(/new SimpleString(/
+			s/addQueueConfig(QueueConfiguration\.of(/addQueueConfiguration(new QueueConfiguration(/
+			s/addAddressSetting(/addAddressesSetting(/
+			/ArtemisRole role/d
+			/if (role != null)/,/}/d' $src/{EmbeddedArtemis,OpenWireLoader}.java
+		;;
+	brokerj)
+		take '' $src/EmbeddedBrokerJ.java
+		# Old versions fail on a policy without attributes, and on a model that is newer than theirs.
+		take '/"nodeType"/{n;/"attributes"/!s/^/"attributes": {},/;}
+			s/"modelVersion": "[0-9.]*"/"modelVersion": "8.0"/' src/main/resources/interop/*.json
+		;;
+	jms)
+		take 's/jakarta\.jms/javax.jms/
+			s/return new org\.apache\.activemq\..*/throw new IllegalArgumentException(tcp);/' $src/{JmsApp,View,Tagged}.java
+		;;
+	*)
+		echo "$name: unknown product, want classic, artemis, brokerj, rabbitmq or jms" >&2
+		exit 2
+		;;
+	esac
+	mvn --batch-mode --quiet -f old/pom.xml -P "$product" -Drelease="$version" -Dlib="$dir/lib" validate
+	javac -nowarn -proc:none -cp "$dir/lib/*" -d "$dir/classes" "$dir"/classes/interop/*.java
+done

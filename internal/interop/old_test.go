@@ -1,0 +1,45 @@
+//go:build interop
+
+package interop
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// oldReleases returns the releases that make interop-old runs in place of the newest, such as "artemis-2.21.0".
+func oldReleases() []string { return strings.Fields(os.Getenv("INTEROP_OLD")) }
+
+// versionOf returns the version of a product among the old releases, or else its usual one.
+func versionOf(product, usual string) string {
+	for _, release := range oldReleases() {
+		if version, ok := strings.CutPrefix(release, product+"-"); ok {
+			return version
+		}
+	}
+	return usual
+}
+
+// javaTarget returns the directory with the classes and jars for a Java main class.
+func javaTarget(class string) string {
+	product := map[string]string{"EmbeddedActiveMQ": "classic", "EmbeddedArtemis": "artemis", "EmbeddedBrokerJ": "brokerj", "JmsApp": "jms"}[class]
+	if version := versionOf(product, ""); version != "" {
+		return filepath.Join("java", "target", "old", product+"-"+version)
+	}
+	return filepath.Join("java", "target")
+}
+
+// differsIn returns the known difference of a broker in a feature. Old releases select differently in a few cases.
+func (b broker) differsIn(f feature) instead {
+	const selects = ": JMS gets what Selector matches"
+	switch b.name + " " + b.version + ", " + f.name {
+	case "ART 2.21.0, selector on a binary as JMSCorrelationID: Go to JMS":
+		return instead{}
+	case "ART 2.21.0, selector, null-equals" + selects, "ART 2.21.0, selector, and-or-of-unknown" + selects:
+		return known[f.name]["BJ"]
+	case "BJ 8.0.6, selector, not-binds-tighter" + selects:
+		return notBindsTighter
+	}
+	return known[f.name].of(b)
+}
