@@ -82,7 +82,7 @@ func TestTxUnsupported(t *testing.T) {
 func TestTxIsolatesDestinations(t *testing.T) {
 	t.Parallel()
 	for prefix, brokers := range map[string][]broker{
-		"block.":     javaBrokers(),
+		"block.":     {strictActiveMQ(), installedBrokerJ(), installedArtemis()},
 		"fail.":      {installedArtemis(), installedBrokerJ()},
 		"missing.":   {installedArtemis(), installedBrokerJ()},
 		"forbidden.": {installedArtemis()},

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"testing"
 )
 
 // oldReleases returns the releases that make interop-old runs in place of the newest, such as "artemis-2.21.0".
@@ -42,4 +43,17 @@ func (b broker) differsIn(f feature) instead {
 		return notBindsTighter
 	}
 	return known[f.name].of(b)
+}
+
+// strictActiveMQ is an installed Classic whose full queue takes no message. With advisories, Classic 5.17 sometimes
+// lets a connection that is also consuming send past the limit.
+func strictActiveMQ() broker {
+	b := installedActiveMQ()
+	if strings.HasPrefix(b.version, "5.") {
+		b.name += "-no-advisories"
+		b.configure = func(t testing.TB) *server {
+			return embeddedActiveMQ(t, "defaults", "no-advisories", "data="+t.TempDir())
+		}
+	}
+	return b
 }

@@ -10,7 +10,7 @@ import org.apache.activemq.command.ActiveMQQueue;
 
 /**
  * ActiveMQ Classic on 127.0.0.1:
- * {@code EmbeddedActiveMQ PORT [defaults] [scheduler] [data=DIR] [openwire=PORT] [stomp=PORT] [mqtt=PORT] [jms=PORT] [network=PORT]}.
+ * {@code EmbeddedActiveMQ PORT [defaults] [scheduler] [no-advisories] [data=DIR] [openwire=PORT] [stomp=PORT] [mqtt=PORT] [jms=PORT] [network=PORT]}.
  * The option {@code jms} adds a second AMQP port, which has the jms transformer.
  */
 public final class EmbeddedActiveMQ {
@@ -18,7 +18,7 @@ public final class EmbeddedActiveMQ {
 
     public static void main(String[] args) throws Exception {
         int port = UntilClosed.port(args);
-        Map<String, String> options = Options.of(args, "defaults", "scheduler", "data", "openwire", "stomp", "mqtt", "jms", "network");
+        Map<String, String> options = Options.of(args, "defaults", "scheduler", "no-advisories", "data", "openwire", "stomp", "mqtt", "jms", "network");
         BrokerService broker = new BrokerService();
         if (options.containsKey("network")) {
             broker.setBrokerName("second"); // the brokers of a network need different names
@@ -28,6 +28,7 @@ public final class EmbeddedActiveMQ {
         if (broker.isPersistent()) {
             broker.setDataDirectory(options.get("data"));
         }
+        broker.setAdvisorySupport(!options.containsKey("no-advisories"));
         broker.setUseJmx(false);
         broker.setUseShutdownHook(false);
         broker.getSystemUsage().getMemoryUsage().setLimit(64 << 20);
