@@ -3,10 +3,13 @@ package boltqueue
 import (
 	"bytes"
 	"cmp"
+	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"os"
+	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"sync/atomic"
@@ -24,13 +27,19 @@ import (
 //
 // A record's key is the id, in 8 bytes. Its value has the time of arrival in milliseconds since 1970 (8 bytes), the
 // failures (4 bytes), the encoded bytes, and a CRC-32 of the key and all that (4 bytes). Numbers are big-endian.
+//
+// bbolt writes a record again whenever a neighbor changes. So a large record is alone in a further bucket, whose name
+// is the record's key. The first such record adds the empty bucket largeMark to the top, for which older code refuses
+// the file. A file without that mark can have large records among the others.
 const (
 	formatBucket   = "boltqueue 1"
+	largeMark      = "boltqueue 1 with large records"
 	headsBucket    = "heads"
 	messagesBucket = "messages"
 	queuePrefix    = "/" // bbolt takes no empty name
 
 	keySize, fieldsSize, sumSize = 8, 12, 4
+	largeSize                    = 16 << 10 // of the encoded bytes
 )
 
 // A file is the database of a Store.
@@ -64,13 +73,59 @@ const (
 	dropQueue
 )
 
-func openFile(path string, o *bolt.Options) (*file, error) {
+func openFile(path string, options *bolt.Options) (*file, error) {
+	o := *cmp.Or(options, &bolt.Options{Timeout: time.Second, FreelistType: bolt.FreelistMapType})
+	o.NoStatistics = false // see used
 	f := &file{path: path}
-	err := f.enter(func() (err error) {
-		f.db, err = bolt.Open(path, 0o600, cmp.Or(o, &bolt.Options{Timeout: time.Second, FreelistType: bolt.FreelistMapType}))
+	err := f.enter(func() error {
+		info, errStat := os.Stat(path)
+		var err error
+		switch {
+		case o.OpenFile != nil: // the path may not be that of the file
+		case errStat != nil && !o.ReadOnly:
+			err = create(path, &o)
+		case errStat == nil && info.Size() > 0:
+			err = checkLength(path, o.Timeout)
+		}
+		if err == nil {
+			f.db, err = bolt.Open(path, 0o600, &o)
+		}
 		return err
 	})
+	if dir, err := os.Open(filepath.Dir(path)); err == nil { // a new file's name must outlast a loss of power
+		defer dir.Close()
+		_ = dir.Sync() // not every system can sync a directory
+	}
 	return f, err
+}
+
+// create makes a file under another name first, so that a full disk or a crash leaves no part of one at the path.
+func create(path string, o *bolt.Options) error {
+	draft := filepath.Join(filepath.Dir(path), "boltqueue-draft-"+rand.Text())
+	defer os.Remove(draft)
+	db, err := bolt.Open(draft, 0o600, o)
+	if err != nil {
+		return err
+	}
+	_ = os.Link(draft, path) // a rename could replace another process's file; without links, bbolt makes the file
+	return db.Close()
+}
+
+// checkLength refuses a truncated file. bbolt would panic if it opened that file for writing, and keep its lock.
+func checkLength(path string, timeout time.Duration) error {
+	want := int64(2 * os.Getpagesize()) // the pages that state the length
+	db, err := bolt.Open(path, 0, &bolt.Options{ReadOnly: true, Timeout: timeout})
+	if err == nil {
+		defer db.Close()
+		err = db.View(func(tx *bolt.Tx) error {
+			want = tx.Size()
+			return nil
+		})
+	}
+	if info, errStat := os.Stat(path); errStat == nil && !info.IsDir() && info.Size() < want {
+		return errors.Join(fmt.Errorf("the file is truncated: %d bytes, want at least %d", info.Size(), want), err)
+	}
+	return err
 }
 
 func (f *file) close() error { return f.enter(f.db.Close) }
@@ -116,12 +171,29 @@ func (f *file) transact(writable bool, work func(*bolt.Tx) error) error {
 
 func (f *file) view(read func(*bolt.Tx) error) error { return f.transact(false, read) }
 
+// used returns the bytes of the pages that are not free. No batch may be under way.
+func (f *file) used() (n int64) {
+	_ = f.view(func(tx *bolt.Tx) error { // the next write meets an error too
+		stats := f.db.Stats()
+		n = tx.Size() - int64(stats.FreePageN+stats.PendingPageN)*int64(f.db.Info().PageSize)
+		return nil
+	})
+	return n
+}
+
+// roomFor estimates the bytes that a record takes in the file, where its last page can be almost empty.
+func roomFor(encoded []byte) int64 {
+	const entrySize = 16 // bbolt's own
+	size := entrySize + keySize + fieldsSize + len(encoded) + sumSize
+	return int64(size + min(size, os.Getpagesize()))
+}
+
 // queues returns the last id of each queue.
 func (f *file) queues() (map[string]uint64, error) {
 	lastIDs := map[string]uint64{}
 	return lastIDs, f.view(func(tx *bolt.Tx) error {
 		return tx.ForEach(func(format []byte, queues *bolt.Bucket) error {
-			if string(format) != formatBucket {
+			if string(format) != formatBucket && string(format) != largeMark {
 				return fmt.Errorf("unknown format %q, want %q", format, formatBucket)
 			}
 			return queues.ForEachBucket(func(name []byte) error {
@@ -140,6 +212,9 @@ func (f *file) heads(queue string, each func(refqueue.Record, error)) error {
 			return err
 		}
 		return heads.ForEach(func(key, value []byte) error {
+			if value == nil { // a bucket
+				value = get(heads, key)
+			}
 			each(decode(key, value))
 			return nil
 		})
@@ -151,7 +226,7 @@ func (f *file) message(queue string, id uint64) (r refqueue.Record, err error) {
 	err = f.view(func(tx *bolt.Tx) error {
 		messages, err := records(tx, queue, messagesBucket)
 		if err == nil {
-			r, err = decode(keyOf(id), messages.Get(keyOf(id)))
+			r, err = decode(keyOf(id), get(messages, keyOf(id)))
 		}
 		return err
 	})
@@ -200,9 +275,6 @@ func (f *file) commit(changes []change) error {
 // apply makes the change in the bucket of all queues.
 func (c change) apply(queues *bolt.Bucket) error {
 	name, key := []byte(queuePrefix+c.queue), keyOf(c.record.ID)
-	if c.action == dropQueue && queues.Bucket(name) == nil {
-		return nil
-	}
 	queue, err := queues.CreateBucketIfNotExists(name)
 	if err != nil {
 		return err
@@ -216,23 +288,59 @@ func (c change) apply(queues *bolt.Bucket) error {
 
 	switch c.action {
 	case putMessage:
-		return errors.Join(messages.Put(key, encode(c.record)), queue.SetSequence(c.record.ID))
+		return errors.Join(put(messages, c.record), queue.SetSequence(c.record.ID))
 	case putHead:
-		return heads.Put(key, encode(c.record))
+		return put(heads, c.record)
 	case countFailure:
-		head, err := decode(key, heads.Get(key))
+		head, err := decode(key, get(heads, key))
 		if err != nil {
 			return nil // the next Open names the damaged record, which must not fail the batch
 		}
 		head.Failures = max(head.Failures, head.Failures+1)
-		return heads.Put(key, encode(head))
+		return holder(heads, key).Put(key, encode(head))
 	case deleteMessage:
-		return messages.Delete(key)
+		return remove(messages, key)
 	case deleteHead:
-		return heads.Delete(key)
+		return remove(heads, key)
 	}
-	// bbolt can overlook an inner bucket of one that the same transaction has changed, and never free its pages.
-	return errors.Join(queue.DeleteBucket([]byte(headsBucket)), queue.DeleteBucket([]byte(messagesBucket)), queues.DeleteBucket(name))
+	return remove(queues, name)
+}
+
+// put adds a new record to a bucket.
+func put(b *bolt.Bucket, r refqueue.Record) error {
+	key := keyOf(r.ID)
+	if len(r.Encoded) < largeSize {
+		return b.Put(key, encode(r))
+	}
+	_, errMark := b.Tx().CreateBucketIfNotExists([]byte(largeMark))
+	own, errOwn := b.CreateBucket(key)
+	if err := cmp.Or(errMark, errOwn); err != nil {
+		return err
+	}
+	return own.Put(key, encode(r))
+}
+
+// holder returns the bucket of a large record, and otherwise b.
+func holder(b *bolt.Bucket, key []byte) *bolt.Bucket { return cmp.Or(b.Bucket(key), b) }
+
+func get(b *bolt.Bucket, key []byte) []byte { return holder(b, key).Get(key) }
+
+// remove deletes a record or a bucket. It deletes inner buckets first, as bbolt can overlook one if the same
+// transaction has changed its parent, and then never frees its pages.
+func remove(parent *bolt.Bucket, key []byte) error {
+	b := parent.Bucket(key)
+	if b == nil {
+		return parent.Delete(key)
+	}
+	var inner [][]byte
+	err := b.ForEachBucket(func(key []byte) error {
+		inner = append(inner, key)
+		return nil
+	})
+	for _, key := range inner {
+		err = cmp.Or(err, remove(b, key))
+	}
+	return cmp.Or(err, parent.DeleteBucket(key))
 }
 
 // checkFits returns an error for a message or a name that bbolt would refuse, and with it the whole batch.

@@ -13,6 +13,7 @@ import (
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/stretchr/testify/require"
+	bolt "go.etcd.io/bbolt"
 )
 
 // Every later version must open the files in testdata, which writeGolden has made with the code of their time:
@@ -98,7 +99,7 @@ func TestGoldenFilesOpenWhole(t *testing.T) {
 	if path := os.Getenv("GOLDEN"); path != "" {
 		writeGolden(t, path)
 	}
-	for _, name := range []string{"version-1"} {
+	for _, name := range []string{"version-1", "large-records"} {
 		t.Run(name, func(t *testing.T) { consumeGolden(t, unpackGolden(t, name)) })
 	}
 }
@@ -151,5 +152,19 @@ func consumeGolden(t *testing.T, path string) {
 	for _, name := range s.Names() {
 		_, ok := attach(name).Next(now().Add(time.Hour))
 		require.False(t, ok, "a further message in %q", name)
+	}
+}
+
+// Release 1dfdca1 would take a large record for damaged, but refuses a file with a second bucket at its top.
+func TestLargeRecordMarksTheFile(t *testing.T) {
+	for size, want := range map[int][]string{10_000: {"boltqueue 1"}, 16 << 10: {"boltqueue 1", "boltqueue 1 with large records"}} {
+		var top []string
+		require.NoError(t, newRig(t, padded("a", size)).file.view(func(tx *bolt.Tx) error {
+			return tx.ForEach(func(name []byte, _ *bolt.Bucket) error {
+				top = append(top, string(name))
+				return nil
+			})
+		}))
+		require.Equal(t, want, top)
 	}
 }

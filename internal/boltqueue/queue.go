@@ -16,6 +16,8 @@ type Queue struct {
 	options Options
 	heads   *refqueue.Queue
 	lastID  uint64
+	length  int
+	stored  bool // the file has the queue, or will with the next batch
 	deleted bool
 
 	volatile map[uint64]refqueue.Record // the whole messages that are not in the file
@@ -36,6 +38,17 @@ func (s *Store) queue(name string) *Queue {
 
 // Name returns the name of the queue.
 func (q *Queue) Name() string { return q.name }
+
+// Len returns the number of delayed, waiting and held messages. A message counts once its batch is written, and an
+// expired one until [Queue.Advance]. To limit a queue, check Len before each Send.
+func (q *Queue) Len() int {
+	q.store.mu.Lock()
+	defer q.store.mu.Unlock()
+	if q.deleted {
+		return 0
+	}
+	return q.length
+}
 
 // Send adds a message that arrives now, and keeps encoded. It returns once the message is on disk, if it is durable,
 // and the broker then accepts it. Unless the error matches [ErrStopped], the broker rejects the message.
@@ -74,8 +87,10 @@ func (q *Queue) Discard(id uint64) bool {
 func (q *Queue) Delete() {
 	q.store.mu.Lock()
 	defer q.store.mu.Unlock()
-	if !q.deleted {
+	if q.stored {
 		q.write(dropQueue, refqueue.Record{})
+	}
+	if !q.deleted {
 		delete(q.store.queues, q.name)
 		q.deleted = true
 	}
@@ -104,6 +119,7 @@ func (q *Queue) stage(r refqueue.Record, durable bool) {
 	head := r
 	head.Encoded, _ = refqueue.Head(r.Encoded) // a queue has checked the message
 	if durable && !q.options.Temporary {
+		q.stored = true
 		q.write(putMessage, r)
 		q.write(putHead, head)
 	} else {
@@ -116,11 +132,16 @@ func (q *Queue) stage(r refqueue.Record, durable bool) {
 func (q *Queue) add(head refqueue.Record) {
 	if err := q.heads.Add(head); err != nil {
 		q.setAside(head.ID, err)
+		return
 	}
+	q.length++
 }
 
 // report turns an event of the queue into changes of the next batch.
 func (q *Queue) report(id uint64, e refqueue.Event) {
+	if e != refqueue.Failed {
+		q.length--
+	}
 	_, volatile := q.volatile[id]
 	switch {
 	case q.deleted || q.aside[id]:

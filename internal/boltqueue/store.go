@@ -13,6 +13,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"sync"
@@ -26,6 +27,9 @@ import (
 // closes and opens the Store again.
 var ErrStopped = errors.New("boltqueue: the store has stopped")
 
+// ErrFull matches the error of a Send that [Config.MaxBytes] refuses. The broker rejects the message, and the Store goes on.
+var ErrFull = errors.New("boltqueue: the store is full")
+
 // Config describes a Store. Options and Damaged run under the Store's lock, and must not call the Store.
 type Config struct {
 	// Options returns the options of a queue. It is called for each stored queue, and for each new one. If it is
@@ -38,11 +42,18 @@ type Config struct {
 	Damaged func(*DamageError)
 
 	// Ready, if not nil, is called when a batch has added messages to a queue, which includes dead letters. The
-	// broker then serves that queue's consumers. Ready runs within Send, Commit or Flush, so their callers must not
-	// hold a lock that it takes. It may call the Store.
+	// broker then wakes that queue's consumers. Ready runs within Send, Commit or Flush, so it should not wait for a
+	// socket, and their callers must not hold a lock that it takes. It may call the Store.
 	Ready func(*Queue)
 
-	Bolt *bolt.Options // if nil, Open waits for a second if another process has the file
+	// Bolt may be nil, and Open then waits for a second if another process has the file. Your own options need a
+	// Timeout, or Open waits forever. Leave NoFreelistSync off, as it lets a damaged page end the process.
+	Bolt *bolt.Options
+
+	// MaxBytes, if it is positive, refuses a message with [ErrFull] if the file would then have more bytes in use.
+	// Messages that stay in memory, outcomes and dead letters are never refused. bbolt needs room even to delete,
+	// so the disk, and Bolt.MaxSize if it is set, must have four times MaxBytes and 1 MiB more.
+	MaxBytes int64
 }
 
 // Options describes a queue. The Store sets Report and DeadLetter itself.
@@ -76,16 +87,19 @@ type Store struct {
 
 	writing sync.Mutex // held while a batch is written; taken before mu
 
-	mu      sync.Mutex // guards the fields below, and all queues, consumers and transactions
-	queues  map[string]*Queue
-	next    *batch // collects the changes
-	stopped error  // matches ErrStopped
+	mu       sync.Mutex // guards the fields below, and all queues, consumers and transactions
+	queues   map[string]*Queue
+	next     *batch // collects the changes
+	stopped  error  // matches ErrStopped
+	used     int64  // the bytes in use after the last batch
+	reserved int64  // for the messages that are sent, but not yet written
 }
 
 // A batch holds the changes that go to the file together.
 type batch struct {
 	changes  []change
 	arrivals []arrival // the messages that join their queues once the batch is written
+	reserved int64     // its part of Store.reserved
 
 	done bool // guarded by Store.writing, like err
 	err  error
@@ -108,7 +122,10 @@ func Open(path string, c Config) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("boltqueue: open %s: %w", path, err)
 	}
-	s := &Store{config: c, file: f, queues: map[string]*Queue{}, next: new(batch)}
+	if c.MaxBytes > 0 { // or the file would grow by up to 16 MiB at once
+		f.db.AllocSize = int(min(int64(f.db.AllocSize), c.MaxBytes/16))
+	}
+	s := &Store{config: c, file: f, queues: map[string]*Queue{}, next: new(batch), used: f.used()}
 	if err := s.recoverQueues(); err != nil {
 		return nil, errors.Join(fmt.Errorf("boltqueue: recover %s: %w", path, err), f.close())
 	}
@@ -123,7 +140,7 @@ func (s *Store) recoverQueues() error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(lastIDs)) {
 		q := s.queue(name)
-		q.lastID = lastIDs[name]
+		q.lastID, q.stored = lastIDs[name], true
 		var healthy uint64 // the id of the last record without damage
 		err := s.file.heads(name, func(r refqueue.Record, err error) {
 			switch {
@@ -167,6 +184,25 @@ func (s *Store) Flush() error {
 	return s.await(b)
 }
 
+// Backup writes a copy of the file that [Open] can read, with every batch that was written before the call.
+//
+// Send, Commit, Flush and Close wait until it returns, so w should be a local file. If they went on, the file could
+// reuse no page meanwhile, and would soon fill its disk. Next and Settle do not wait.
+func (s *Store) Backup(w io.Writer) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	err := s.file.view(func(tx *bolt.Tx) error {
+		_, err := tx.WriteTo(w)
+		return err
+	})
+	if err == nil {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return errors.Join(fmt.Errorf("boltqueue: back up %s: %w", s.file.path, err), s.stopped)
+}
+
 // await returns once a batch is written, and writes the batch unless another call has.
 func (s *Store) await(b *batch) error {
 	var ready map[*Queue]bool
@@ -206,6 +242,10 @@ func (s *Store) writeNext(last bool) (ready map[*Queue]bool, _ error) {
 		b.err = fmt.Errorf("%w: write %s: %w", ErrStopped, s.file.path, err)
 		s.stopped = b.err
 		return nil, b.err
+	}
+	s.reserved -= b.reserved
+	if len(b.changes) > 0 {
+		s.used = s.file.used()
 	}
 	ready = map[*Queue]bool{}
 	for _, a := range b.arrivals {

@@ -44,6 +44,7 @@ type rig struct {
 	t           *testing.T
 	path        string
 	bolt        *bolt.Options
+	maxBytes    int64
 	damaged     []string
 	deadLetters string
 	refs        map[string]amqpjms.Ref // by text
@@ -63,8 +64,9 @@ func (g *rig) open() {
 		Options: func(name string) Options {
 			return Options{DeadLetters: cmp.Or(g.deadLetters, "dead"), Temporary: name == "temporary"}
 		},
-		Damaged: func(e *DamageError) { g.damaged = append(g.damaged, e.Error()) },
-		Bolt:    g.bolt,
+		Damaged:  func(e *DamageError) { g.damaged = append(g.damaged, e.Error()) },
+		Bolt:     g.bolt,
+		MaxBytes: g.maxBytes,
 	}))
 }
 
@@ -170,12 +172,17 @@ func TestCloseTakesNoOutcomeThatItDoesNotWrite(t *testing.T) {
 
 func TestDeleteFreesAllPages(t *testing.T) {
 	g := newRig(t, "a")
-	g.send("dead", "large "+strings.Repeat("x", 1<<20))
+	g.send("dead", slices.Repeat([]string{padded("large", 100_000), strings.Repeat("x", 100_000)}, 3)...)
 	g.gets("q", amqpjms.Link{}, "a").Settle(g.refs["a"], amqpjms.Rejected) // a change of that queue in the same batch
 	g.Queue("dead").Delete()
 	g.Queue(strings.Repeat("n", bolt.MaxKeySize)).Delete() // which the file cannot have
 	g.restart()
-	require.NoError(t, g.file.db.View(func(tx *bolt.Tx) (err error) {
+	g.checkPages()
+}
+
+// checkPages requires that each page is either in use or free.
+func (g *rig) checkPages() {
+	require.NoError(g.t, g.file.db.View(func(tx *bolt.Tx) (err error) {
 		for e := range tx.Check() {
 			err = e
 		}
@@ -342,6 +349,21 @@ func TestUnreadableBodyIsNamedAndStaysInTheFile(t *testing.T) {
 		g.crash(replacing("secomd", "second"))
 		g.gets("q", amqpjms.Link{Selector: "name = 'SECOND'"}, "second")
 	}
+}
+
+func TestDamagedLargeBodyCostsNoOther(t *testing.T) {
+	g := newRig(t, "first", padded("second", 100_000), "third")
+	g.crash(func(file []byte) []byte {
+		page := bytes.Index(file, []byte("second ")) / os.Getpagesize()
+		clear(file[page*os.Getpagesize():][:os.Getpagesize()])
+		return file
+	})
+	g.gets("q", amqpjms.Link{}, "first", "third")
+	require.Equal(t, 2, g.Queue("q").Len())
+	require.True(t, g.Queue("q").Discard(2))
+	g.restart()
+	g.has("q", "first", "third")
+	require.Empty(t, g.damaged)
 }
 
 func TestRejectedMessageThatCannotBeReadStays(t *testing.T) {

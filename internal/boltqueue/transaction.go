@@ -2,6 +2,7 @@ package boltqueue
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 
 	"github.com/amqpjms/amqpjms"
@@ -13,6 +14,7 @@ import (
 type Transaction struct {
 	store    *Store
 	sent     []arrival // with whole messages
+	reserved int64     // its part of Store.reserved
 	accepted refqueue.Transaction
 }
 
@@ -20,13 +22,33 @@ type Transaction struct {
 func (s *Store) Begin() *Transaction { return &Transaction{store: s} }
 
 // Send adds a message that arrives now to the transaction, and keeps encoded. Its errors are those of [Queue.Send].
+// The message counts toward [Config.MaxBytes] at once, so end every transaction, even that of a lost connection.
 func (t *Transaction) Send(q *Queue, encoded []byte, now time.Time) error {
 	t.store.mu.Lock()
 	defer t.store.mu.Unlock()
 	if err := cmp.Or(q.usable(), checkFits(q.name, encoded), q.heads.Check(encoded, now)); err != nil {
 		return err
 	}
+	if err := t.reserve(q, encoded); err != nil {
+		return err
+	}
 	t.sent = append(t.sent, arrival{q, refqueue.Record{Encoded: encoded, Arrived: now}})
+	return nil
+}
+
+// reserve takes room in the file for a message that the queue has checked.
+func (t *Transaction) reserve(q *Queue, encoded []byte) error {
+	s := t.store
+	if s.config.MaxBytes <= 0 || q.options.Temporary || !q.isDurable(encoded) {
+		return nil
+	}
+	head, _ := refqueue.Head(encoded)
+	room, taken := roomFor(encoded)+roomFor(head), s.used+s.reserved
+	if taken+room > s.config.MaxBytes {
+		return fmt.Errorf("%w: a message for queue %q needs %d bytes, and %d of %d are taken (Config.MaxBytes)", ErrFull, q.name, room, taken, s.config.MaxBytes)
+	}
+	t.reserved += room
+	s.reserved += room
 	return nil
 }
 
@@ -46,8 +68,9 @@ func (t *Transaction) Commit() error {
 	for _, a := range t.sent {
 		a.queue.stage(a.record, a.queue.isDurable(a.record.Encoded))
 	}
-	t.sent = nil
 	b := s.next
+	b.reserved += t.reserved
+	t.sent, t.reserved = nil, 0
 	s.mu.Unlock()
 	return s.await(b)
 }
@@ -56,7 +79,8 @@ func (t *Transaction) Commit() error {
 func (t *Transaction) Rollback() {
 	t.store.mu.Lock()
 	defer t.store.mu.Unlock()
-	t.sent = nil
+	t.store.reserved -= t.reserved
+	t.sent, t.reserved = nil, 0
 	if t.store.stopped == nil {
 		t.accepted.Rollback()
 	}

@@ -75,6 +75,9 @@ type Message struct {
 func at(ms int64) time.Time { return time.UnixMilli(1_800_000_000_000 + ms) }
 
 func (m *Message) body() string {
+	if m.Number%11 == 0 { // a store may keep large bodies in another way
+		return strings.Repeat(fmt.Sprint(m.Number, " "), 10_000)
+	}
 	return strings.Repeat(fmt.Sprint(m.Number, " "), 1+m.Number%7*m.Number%500)
 }
 
