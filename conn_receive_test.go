@@ -18,7 +18,10 @@ import (
 // Only Unsubscribe ends a durable subscription. Leave and the end or loss of the connection keep
 // it.
 func TestLeaveKeepsDurableSubscription(t *testing.T) {
-	t.Parallel()
+	synctest.Test(t, testLeaveKeepsDurableSubscription)
+}
+
+func testLeaveKeepsDurableSubscription(t *testing.T) {
 	leave := map[string]func(context.Context, *amqp.Conn, *OpenConsumer) error{
 		"Leave": func(ctx context.Context, _ *amqp.Conn, o *OpenConsumer) error { return o.Leave(ctx) },
 		"Conn.Close": func(_ context.Context, c *amqp.Conn, _ *OpenConsumer) error {
@@ -51,7 +54,10 @@ func TestLeaveKeepsDurableSubscription(t *testing.T) {
 
 // After a lost connection, unsettled messages are redelivered.
 func TestLostConnectionKeepsDurableSubscription(t *testing.T) {
-	t.Parallel()
+	synctest.Test(t, testLostConnectionKeepsDurableSubscription)
+}
+
+func testLostConnectionKeepsDurableSubscription(t *testing.T) {
 	b := new(amqptest.Broker)
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
@@ -227,8 +233,9 @@ func testOpenSharedConsumers(t *testing.T) {
 }
 
 // Open creates a temporary destination that others can send to, and Leave deletes it.
-func TestOpenTemporaryDestination(t *testing.T) {
-	t.Parallel()
+func TestOpenTemporaryDestination(t *testing.T) { synctest.Test(t, testOpenTemporaryDestination) }
+
+func testOpenTemporaryDestination(t *testing.T) {
 	for _, row := range []struct {
 		kind    DestinationKind
 		address string
@@ -276,7 +283,9 @@ func TestOpenTemporaryDestination(t *testing.T) {
 }
 
 // A browser is pre-settled, and ends when its credit is drained.
-func TestOpenBrowser(t *testing.T) {
+func TestOpenBrowser(t *testing.T) { synctest.Test(t, testOpenBrowser) }
+
+func testOpenBrowser(t *testing.T) {
 	b := new(amqptest.Broker)
 	b.Publish("q", encodedText("one"))
 	b.Publish("q", encodedText("two"))

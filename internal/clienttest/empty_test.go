@@ -226,26 +226,14 @@ func TestUntilEmptyReportsMessagesThatKeepReturning(t *testing.T) {
 	})
 }
 
-// A mutingConn is a half-open connection that drops what is written while it is muted.
-type mutingConn struct {
-	halfOpen
-	muted atomic.Bool
-}
-
-func (c *mutingConn) Write(b []byte) (int, error) {
-	if c.muted.Load() {
-		return len(b), nil
-	}
-	return c.halfOpen.Write(b)
-}
-
 // The commit times out before the Client knows that its connection is lost.
 func TestUntilEmptyWaitsForTheMessagesOfAFailedCommit(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
-		first := &mutingConn{halfOpen: halfOpen{g.broker.Dial()}}
-		defer first.Conn.Close()
+		socket := g.broker.Dial()
+		first := &mutedConn{Conn: halfOpen{socket}}
+		defer socket.Close()
 		defer time.AfterFunc(50*time.Second, func() { first.Close() }).Stop()
-		defer time.AfterFunc(70*time.Second, func() { first.Conn.Close() }).Stop()
+		defer time.AfterFunc(70*time.Second, func() { socket.Close() }).Stop()
 		g.dialsFirst(first)
 		g.dial()
 		g.publish("q", "a", "b")

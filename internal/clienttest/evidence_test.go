@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -19,27 +18,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A stallingConn holds up the first write that contains a text, and so all that follow it.
-type stallingConn struct {
-	net.Conn
-	at      string
-	lasts   time.Duration
-	stalled *atomic.Bool
-}
-
-func (c stallingConn) Write(b []byte) (int, error) {
-	if bytes.Contains(b, []byte(c.at)) && !c.stalled.Swap(true) {
-		time.Sleep(c.lasts)
-	}
-	return c.Conn.Write(b)
-}
-
 func (g *rig) dialStalling(at string, lasts time.Duration) {
-	stalled := new(atomic.Bool)
 	g.options.Conn.WriteTimeout = -1
-	g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
-		return stallingConn{g.broker.Dial(), at, lasts, stalled}, nil
-	}
+	g.stallOnce(at, lasts)
 	g.dial()
 }
 
@@ -256,9 +237,7 @@ func TestAnswerToScheduleAfterLinkIsClosed(t *testing.T) {
 			}
 			return row.answer
 		}
-		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
-			return stallingConn{g.broker.Dial(), discharge, row.after, new(atomic.Bool)}, nil
-		}
+		g.stallOnce(discharge, row.after)
 		g.dial()
 		g.publish("queue://q", "x")
 		time.AfterFunc(100*time.Millisecond, func() { g.broker.Detach("queue://q") })
@@ -284,9 +263,7 @@ func TestAnswerToScheduleAfterLinkIsClosed(t *testing.T) {
 func TestTransactWithScheduleEndsAtItsDeadline(t *testing.T) {
 	withTxRig(t, func(t *testing.T, g *rig) {
 		g.broker.Product, g.options.AssumeScheduler = "ActiveMQ", true
-		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
-			return stallingConn{g.broker.Dial(), discharge, 5 * time.Second, new(atomic.Bool)}, nil
-		}
+		g.stallOnce(discharge, 5*time.Second)
 		g.dial()
 		start := time.Now()
 		assert.ErrorIs(t, g.Transact(g.within(time.Second), sendSchedule), amqpjms.ErrOutcomeUnknown)

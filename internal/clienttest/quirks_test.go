@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -124,19 +123,14 @@ func (g *rig) releaseAsRabbitMQ() {
 
 const uplinkDelay = 10 * time.Millisecond
 
-// A laggingConn delays each write, but for the one that closes the connection: go-amqp waits for that under
+// dialLagging delays each write, but for the one that closes the connection: go-amqp waits for that under
 // a lock, which stops the clock of a bubble.
-type laggingConn struct{ net.Conn }
-
-func (c laggingConn) Write(b []byte) (int, error) {
-	if !strings.Contains(string(b), "\x00\x53\x18") && len(b) > 8 {
-		time.Sleep(uplinkDelay)
-	}
-	return c.Conn.Write(b)
-}
-
 func (g *rig) dialLagging() {
-	g.options.DialContext = func(context.Context, string, string) (net.Conn, error) { return laggingConn{g.broker.Dial()}, nil }
+	g.beforeWrite(func(b []byte) {
+		if !strings.Contains(string(b), "\x00\x53\x18") && len(b) > 8 {
+			time.Sleep(uplinkDelay)
+		}
+	})
 	g.dial()
 }
 

@@ -84,6 +84,49 @@ func (g *rig) crash() {
 	synctest.Wait()
 }
 
+// A hookedConn calls before ahead of each write.
+type hookedConn struct {
+	net.Conn
+	before func([]byte)
+}
+
+func (c hookedConn) Write(b []byte) (int, error) {
+	c.before(b)
+	return c.Conn.Write(b)
+}
+
+func (g *rig) beforeWrite(f func([]byte)) {
+	g.options.DialContext = func(context.Context, string, string) (net.Conn, error) { return hookedConn{g.broker.Dial(), f}, nil }
+}
+
+// delayWrites holds up each write that contains a text.
+func (g *rig) delayWrites(text string, d time.Duration) {
+	g.beforeWrite(func(b []byte) {
+		if bytes.Contains(b, []byte(text)) {
+			time.Sleep(d)
+		}
+	})
+}
+
+// stallOnce holds up the first write that contains a text, and so all that follow it.
+func (g *rig) stallOnce(text string, d time.Duration) {
+	var stalled atomic.Bool
+	g.beforeWrite(func(b []byte) {
+		if bytes.Contains(b, []byte(text)) && !stalled.Swap(true) {
+			time.Sleep(d)
+		}
+	})
+}
+
+// holdWrites takes no write from the time that held is set until resumed is closed.
+func (g *rig) holdWrites(held *atomic.Bool, resumed <-chan struct{}) {
+	g.beforeWrite(func([]byte) {
+		if held.Load() {
+			<-resumed
+		}
+	})
+}
+
 // answer sets how the broker answers attaches to an address.
 func (g *rig) answer(address string, answer amqptest.Answer) {
 	g.broker.Answer = func(a amqptest.Attach) amqptest.Answer {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -197,9 +196,7 @@ func TestStatusIsNotBlockedByAStalledSocket(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		held, resumed := new(atomic.Bool), make(chan struct{})
 		g.answer("q", amqptest.Answer{Blocked: true})
-		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
-			return heldConn{g.broker.Dial(), held, resumed}, nil
-		}
+		g.holdWrites(held, resumed)
 		g.dial()
 		first := inBackground(func() error { return g.sendText("q", "1") })
 		g.broker.Unblock("q")

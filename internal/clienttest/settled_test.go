@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"runtime"
 	"slices"
 	"strconv"
@@ -127,29 +126,13 @@ func TestSettledReportsEachMessageOfASplitBatchOnce(t *testing.T) {
 	})
 }
 
-// A heldConn takes no write from the time that held is set until resumed is closed.
-type heldConn struct {
-	net.Conn
-	held    *atomic.Bool
-	resumed chan struct{}
-}
-
-func (c heldConn) Write(b []byte) (int, error) {
-	if c.held.Load() {
-		<-c.resumed
-	}
-	return c.Conn.Write(b)
-}
-
 func TestSettledWaitsForTheSocket(t *testing.T) {
 	for name, cut := range map[string]bool{"the stall ends": false, "the connection is lost": true} {
 		t.Run(name, func(t *testing.T) {
 			withTxRigs(t, kindsOfConsume(), func(t *testing.T, g *rig, consume consumeCall) {
 				g.broker.Redeliver = counted
 				held, resumed := new(atomic.Bool), make(chan struct{})
-				g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
-					return heldConn{g.broker.Dial(), held, resumed}, nil
-				}
+				g.holdWrites(held, resumed)
 				g.dial()
 				g.publish("q", "1")
 				var counts journal

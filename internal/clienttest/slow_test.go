@@ -3,7 +3,6 @@ package clienttest
 import (
 	"context"
 	"io"
-	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -68,20 +67,10 @@ func TestWindowSortsUnderTrickle(t *testing.T) {
 	})
 }
 
-type slowConn struct {
-	net.Conn
-	d *atomic.Int64
-}
-
-func (c slowConn) Write(b []byte) (int, error) {
-	time.Sleep(time.Duration(c.d.Load()))
-	return c.Conn.Write(b)
-}
-
 // slow delays each write of the Client by the duration in its result.
 func (g *rig) slow() *atomic.Int64 {
 	d := new(atomic.Int64)
-	g.options.DialContext = func(context.Context, string, string) (net.Conn, error) { return slowConn{g.broker.Dial(), d}, nil }
+	g.beforeWrite(func([]byte) { time.Sleep(time.Duration(d.Load())) })
 	return d
 }
 

@@ -2,7 +2,6 @@ package clienttest
 
 import (
 	"context"
-	"net"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -18,9 +17,7 @@ func TestConsumeStopsSoonAfterGraceWhileTheUplinkStalls(t *testing.T) {
 			withTxRigs(t, kindsOfConsume(), func(t *testing.T, g *rig, consume consumeCall) {
 				held, resumed := new(atomic.Bool), make(chan struct{})
 				defer close(resumed)
-				g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
-					return heldConn{g.broker.Dial(), held, resumed}, nil
-				}
+				g.holdWrites(held, resumed)
 				g.dial()
 				require.NoError(t, g.sendText("large", "attaches the link"))
 				g.publish("q", "1", "2", "3")

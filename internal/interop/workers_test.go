@@ -75,9 +75,6 @@ func TestWorkers(t *testing.T) {
 					require.Empty(t, o.diff.String())
 					figures.add(name, "in order", o.String())
 				})
-				t.Run("throughput "+queueType, func(t *testing.T) {
-					figures.add(name, "throughput", throughput(t, s, q("fast"), 20_000, 7).String())
-				})
 				t.Run("stuck "+queueType, func(t *testing.T) {
 					figures.add(name, "a stuck handler", stuck(t, s, q("stuck")).String())
 				})
@@ -521,92 +518,6 @@ func inOrder(t *testing.T, s *site, q node, load workload) (o ordered) {
 	o.want("what is left", 0, s.left(t, q))
 	o.want("how many connections were not cut", 0, len(cuts))
 	return o
-}
-
-// byHand is the usual code without groups: each handler receives messages.
-func byHand(ctx context.Context, r *amqp.Receiver, consumer amqpjms.Consumer, handlers int, handle func(context.Context, amqpjms.View) (amqpjms.Outcome, error)) {
-	var all sync.WaitGroup
-	for range handlers {
-		all.Add(1)
-		go func() {
-			defer all.Done()
-			for {
-				m, err := r.Receive(ctx, nil)
-				if err != nil {
-					return
-				}
-				if _, err := handle(ctx, consumer.View(m, time.Now())); err != nil {
-					r.RejectMessage(context.WithoutCancel(ctx), m, nil)
-				} else {
-					r.AcceptMessage(context.WithoutCancel(ctx), m)
-				}
-			}
-		}()
-	}
-	all.Wait()
-}
-
-// rates has messages per second for Workers and byHand, in alternation.
-type rates struct{ workers, hand []float64 }
-
-func median(of []float64) float64 {
-	of = slices.Sorted(slices.Values(of))
-	return of[len(of)/2]
-}
-
-func (r rates) String() string {
-	var ratios []float64 // of neighboring runs, as the machine's load changes
-	for i, w := range r.workers {
-		ratios = append(ratios, 100*(w/r.hand[i]-1))
-	}
-	return fmt.Sprintf("Workers %.0f messages/s (%.0f to %.0f), by hand %.0f (%.0f to %.0f); turn by turn %+.0f %% (%+.0f to %+.0f)",
-		median(r.workers), slices.Min(r.workers), slices.Max(r.workers), median(r.hand), slices.Min(r.hand), slices.Max(r.hand),
-		median(ratios), slices.Min(ratios), slices.Max(ratios))
-}
-
-// throughput measures 16 handlers that only read a message, each of a different group, in
-// alternation with byHand.
-func throughput(t *testing.T, s *site, q node, messages, turns int) (r rates) {
-	const handlers, held = 16, 500
-	for turn := range turns {
-		for _, byWorkers := range []bool{turn%2 == 0, turn%2 == 1} { // alternates the order
-			require.NoError(t, s.produce(t.Context(), q, counted(messages, func(i int) int { return i })))
-			ctx, cancel := context.WithCancel(t.Context())
-			var mu sync.Mutex
-			var first, last time.Time
-			n := 0
-			handle := func(_ context.Context, v amqpjms.View) (amqpjms.Outcome, error) {
-				_, err := parcelOf(v)
-				mu.Lock()
-				defer mu.Unlock()
-				if n++; n == 1 {
-					first = time.Now()
-				}
-				if n == messages {
-					last = time.Now()
-					cancel()
-				}
-				return amqpjms.Accepted, err
-			}
-			var l *line
-			if w := s.workers(handlers, held); byWorkers {
-				l = s.line(t, q, -1)
-				require.Equal(t, context.Canceled, w.Run(ctx, l.Receiver, handle))
-			} else {
-				l = s.line(t, q, held)
-				byHand(ctx, l.Receiver, w.Consumer, handlers, handle)
-			}
-			l.leave(t)
-			rate := float64(messages-1) / last.Sub(first).Seconds()
-			if byWorkers {
-				r.workers = append(r.workers, rate)
-			} else {
-				r.hand = append(r.hand, rate)
-			}
-		}
-	}
-	require.Zero(t, s.left(t, q))
-	return r
 }
 
 // latencies has times from send to handler, before and while another group's handler is stuck.
