@@ -1,20 +1,202 @@
 package amqpjms
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/bench"
+	"github.com/amqpjms/amqpjms/internal/golden"
 	"github.com/amqpjms/amqpjms/internal/wire"
 	"github.com/stretchr/testify/require"
 )
+
+// TestDeliveryDelay shows how a delay becomes JMSDeliveryTime, before which no consumer may get the message
+// (AMQ-8320). Each fixture in testdata is a message that Qpid JMS has sent or received. Times are in milliseconds
+// since 1970, and "wire" is all that the fixture's message says of a delay.
+//
+// These tests in internal/interop have the clauses that need a broker:
+//
+//   - TestClientServesDelay: the broker holds the message back.
+//   - TestClientRefusesIgnoredDelay: a send fails if the broker's scheduler is off.
+//   - TestTransactCountsDelayFromSend: in a transaction, the delay counts from the send, not from the commit.
+//   - TestClusterDelayClassic: a hop between two brokers adds no second delay.
+func TestDeliveryDelay(t *testing.T) {
+	for _, row := range []struct {
+		rule, fixture string
+		timestamp     int64 // the time of send
+		wire          delayEntries
+		step          interface{ check(*testing.T, golden.Case) }
+	}{
+		{
+			rule:      "the delivery time is the time of send plus the delay",
+			fixture:   "qpid-jms-send/delivery-time-delay-5000",
+			timestamp: 1796053106_157, wire: delayEntries{"x-opt-delivery-time": 1796053111_157},
+			step: producerSends{to: Artemis(), delay: 5 * time.Second, deliveryTime: 1796053111_157},
+		},
+		{
+			rule:      "the consumer reads the same time, whenever the message arrives",
+			fixture:   "qpid-jms-send/delivery-time-delay-5000",
+			timestamp: 1796053106_157, wire: delayEntries{"x-opt-delivery-time": 1796053111_157},
+			step: consumerReads{at: 1796053999_000, deliveryTime: 1796053111_157},
+		},
+		{
+			rule:      "without a delay, the consumer reads the time of send",
+			fixture:   "qpid-jms-receive/delivery-time-absent-with-creation-time",
+			timestamp: 1700000000_000, wire: delayEntries{},
+			step: consumerReads{at: 1796053999_000, deliveryTime: 1700000000_000},
+		},
+		{
+			rule:      "the message is not due a millisecond earlier",
+			fixture:   "qpid-jms-send/delivery-time-delay-5000",
+			timestamp: 1796053106_157, wire: delayEntries{"x-opt-delivery-time": 1796053111_157},
+			step: brokerHolds{notDueAt: 1796053111_156, dueAt: 1796053111_157},
+		},
+		{
+			rule:    "a delay is an error if the broker has no scheduler, and nothing is sent",
+			fixture: "qpid-jms-send/delivery-time-delay-5000-peer-without-capability",
+			step:    producerFails{to: RabbitMQ(), delay: 5 * time.Second, err: ErrUnsupported, inQpid: "Remote does not support delayed message delivery"},
+		},
+		{
+			rule:      "the producer overrides a time that the message already has",
+			fixture:   "qpid-jms-send/delivery-time-foreign-preset-no-delay",
+			timestamp: 1796053107_183, wire: delayEntries{},
+			step: producerSends{to: Artemis(), messageHas: 4102444800_000, delay: 0, deliveryTime: 1796053107_183},
+		},
+		{
+			rule:      "if a peer delays by a property, the property is read as the delay, and hidden",
+			fixture:   "qpid-jms-send/property-name-amq-scheduled-delay",
+			timestamp: 1798128132_444, wire: delayEntries{"AMQ_SCHEDULED_DELAY": 1000},
+			step: consumerReads{form: DelayProperty, at: 1798128999_000, deliveryTime: 1798128133_444, seesProperty: false},
+		},
+		{
+			rule:      "for any other peer, that property is the application's own",
+			fixture:   "qpid-jms-send/property-name-amq-scheduled-delay",
+			timestamp: 1798128132_444, wire: delayEntries{"AMQ_SCHEDULED_DELAY": 1000},
+			step: consumerReads{form: DelayAbsolute, at: 1798128999_000, deliveryTime: 1798128132_444, seesProperty: true},
+		},
+		{
+			rule:      "a hop replaces a relative delay by its end, so the next broker adds no second delay",
+			fixture:   "qpid-jms-receive/delivery-time-by-delay",
+			timestamp: 1796053200_000, wire: delayEntries{"x-opt-delivery-delay": 5000},
+			step: brokerForwards{to: Artemis(), at: 1796053206_000, writes: delayEntries{"x-opt-delivery-time": 1796053205_000}},
+		},
+	} {
+		t.Run(row.rule, func(t *testing.T) {
+			c := fixture(t, row.fixture)
+			if row.wire != nil {
+				recorded := must(unmarshal(c.Wire()))
+				require.Equal(t, row.timestamp, recorded.Properties.CreationTime.UnixMilli(), "the fixture's time of send")
+				require.Equal(t, row.wire, delayEntriesOf(recorded), "the fixture's delay")
+			}
+			row.step.check(t, c)
+		})
+	}
+}
+
+// delayEntries are the annotations and properties of a message that ask for a delay.
+type delayEntries map[string]int64
+
+func delayEntriesOf(m *amqp.Message) delayEntries {
+	entries := delayEntries{}
+	for _, name := range []string{"x-opt-delivery-time", "x-opt-delivery-delay", "AMQ_SCHEDULED_DELAY"} {
+		if v := cmp.Or(m.Annotations[name], m.ApplicationProperties[name]); v != nil {
+			entries[name] = v.(int64)
+		}
+	}
+	return entries
+}
+
+// producerSends repeats the fixture's send, which must say the same of a delay.
+type producerSends struct {
+	to                       Peer
+	delay                    time.Duration
+	messageHas, deliveryTime int64
+}
+
+func (s producerSends) check(t *testing.T, c golden.Case) {
+	require.Equal(t, s.delay.Milliseconds(), recordedValue[int64](c, "set.deliveryDelay"))
+	require.Equal(t, s.messageHas, recordedValue[int64](c, "set.foreignJMSDeliveryTime"))
+	require.Equal(t, s.deliveryTime, recordedValue[int64](c, "observed.JMSDeliveryTime"))
+
+	recorded, m := must(unmarshal(c.Wire())), &amqp.Message{Value: "hello"}
+	if s.messageHas != 0 {
+		m.Annotations = amqp.Annotations{"x-opt-delivery-time": s.messageHas}
+	}
+	stamp, err := Producer{Peer: s.to, DeliveryDelay: s.delay}.Prepare(m, *recorded.Properties.CreationTime)
+	require.NoError(t, err)
+	require.Equal(t, s.deliveryTime, stamp.DeliveryTime)
+	require.Equal(t, delayEntriesOf(recorded), delayEntriesOf(m))
+}
+
+// producerFails repeats a send that Qpid JMS has refused.
+type producerFails struct {
+	to     Peer
+	delay  time.Duration
+	err    error
+	inQpid string
+}
+
+func (s producerFails) check(t *testing.T, c golden.Case) {
+	require.Equal(t, s.delay.Milliseconds(), recordedValue[int64](c, "set.deliveryDelay"))
+	require.Equal(t, s.inQpid, recordedValue[string](c, "error.message"))
+	require.Nil(t, c.Wire())
+
+	_, err := Producer{Peer: s.to, DeliveryDelay: s.delay}.Prepare(&amqp.Message{Value: "hello"}, sentAt())
+	require.ErrorIs(t, err, s.err)
+}
+
+// consumerReads receives the fixture's message from a peer with a form of delay.
+type consumerReads struct {
+	form             DelayForm
+	at, deliveryTime int64
+	seesProperty     bool // AMQ_SCHEDULED_DELAY
+}
+
+func (s consumerReads) check(t *testing.T, c golden.Case) {
+	if s.form != DelayProperty { // which Qpid JMS does not know
+		key := "JMSDeliveryTime"
+		if strings.Contains(c.File, "qpid-jms-send") {
+			key = "observed." + key
+		}
+		require.Equal(t, s.deliveryTime, recordedValue[int64](c, key))
+	}
+	consumer, at := Consumer{Peer: Peer{Delay: s.form}}, time.UnixMilli(s.at)
+	for _, v := range []View{consumer.ViewRaw(parseRaw(t, c.Wire()), at), consumer.View(must(unmarshal(c.Wire())), at)} {
+		require.Equal(t, s.deliveryTime, must(v.DeliveryTime()))
+		require.Equal(t, s.seesProperty, v.Property("AMQ_SCHEDULED_DELAY").Exists())
+		require.Equal(t, s.seesProperty, slices.Contains(must(v.PropertyNames()), "AMQ_SCHEDULED_DELAY"))
+	}
+}
+
+// brokerHolds asks when a broker may deliver the fixture's message.
+type brokerHolds struct{ notDueAt, dueAt int64 }
+
+func (s brokerHolds) check(t *testing.T, c golden.Case) {
+	request := must(parseRaw(t, c.Wire()).DelayRequest(sentAt()))
+	require.False(t, request.Due(time.UnixMilli(s.notDueAt)))
+	require.True(t, request.Due(time.UnixMilli(s.dueAt)))
+}
+
+// brokerForwards passes the fixture's message on to another broker.
+type brokerForwards struct {
+	to     Peer
+	at     int64
+	writes delayEntries
+}
+
+func (s brokerForwards) check(t *testing.T, c golden.Case) {
+	forwarded := must(Forwarder{To: s.to}.Append(nil, c.Wire(), time.UnixMilli(s.at)))
+	require.Equal(t, s.writes, delayEntriesOf(must(unmarshal(forwarded))))
+}
 
 func TestStamp(t *testing.T) {
 	id, err := ParseID("ID:AMQP_ULONG:42")
@@ -432,7 +614,6 @@ func TestDeliveryTime(t *testing.T) {
 	}{
 		{"empty message", said{}, Peer{}, 0, ""},
 		{"empty message", said{}, byProperty, 0, ""},
-		{"no delay", said{created: created}, Peer{}, sent, ""},
 		{"x-opt-delivery-time wins", said{"55 01", "55 02", "55 03", "55 04", created}, byProperty, 1, ""},
 		{"absolute without creation-time", said{time: "55 01"}, Peer{}, 1, ""},
 		{"enqueue time second", said{"", "83 0000000000000002", "55 03", "55 04", created}, byProperty, 2, ""},
@@ -441,7 +622,6 @@ func TestDeliveryTime(t *testing.T) {
 		{"delay 0", said{"", "", "55 00", "", created}, Peer{}, sent, ""},
 		{"creation-time 0", said{"", "", "55 03", "", "83 0000000000000000"}, Peer{}, 3, ""},
 		{"property last", said{"", "", "", "55 04", created}, byProperty, sent + 4, ""},
-		{"property ignored for other peers", said{"", "", "", "55 04", created}, Artemis(), sent, ""},
 		{"nulls are absent", said{"40", "40", "40", "40", created}, byProperty, sent, ""},
 		{"nulls are absent", said{"40", "40", "40", "40", "40"}, byProperty, 0, ""},
 		{"absolute time in the past", said{time: "81 0000000000000001", created: created}, Peer{}, 1, ""},

@@ -54,6 +54,32 @@ func (s fixtureSet) cases(t testing.TB) []golden.Case {
 	return golden.Read(t, "testdata/"+s.dir+"/*.txt", s.keys...)
 }
 
+// fixture returns the case with a directory and a name, such as "qpid-jms-send/header-persistent".
+func fixture(t testing.TB, path string) golden.Case {
+	t.Helper()
+	dir, name, _ := strings.Cut(path, "/")
+	for _, set := range fixtureSets() {
+		if set.dir != dir {
+			continue
+		}
+		for _, c := range set.cases(t) {
+			if c.Name == name {
+				return c
+			}
+		}
+	}
+	require.FailNow(t, "no fixture "+path)
+	return golden.Case{}
+}
+
+// recordedValue returns what a fixture has recorded under a key, or the zero value.
+func recordedValue[T int64 | string](c golden.Case, key string) (recorded T) {
+	if v, ok := c.Value(key); ok {
+		return v.V.(T)
+	}
+	return recorded
+}
+
 // eachWire calls f for every encoded message in the fixtures, including those that an application
 // received and sent on.
 func eachWire(t testing.TB, f func(c golden.Case, wire []byte)) {

@@ -2,6 +2,7 @@ package amqpjms
 
 import (
 	"bytes"
+	"fmt"
 	"math"
 	"strings"
 	"testing"
@@ -12,6 +13,99 @@ import (
 	"github.com/amqpjms/amqpjms/internal/golden"
 	"github.com/stretchr/testify/require"
 )
+
+// TestExplicitDurable shows why and how every message gets a header with a durable field (QPIDJMS-608). JMS is
+// persistent by default and AMQP is not, so brokers disagree on a message that leaves the field out.
+//
+// Each fixture in testdata is a message that Qpid JMS has sent or received. In the bytes of a header, "00 53 70" names
+// the section, "c0 SIZE COUNT" starts its fields, and the first field is durable: 41 is true, 42 false and 40 absent.
+//
+// The rows "NON_PERSISTENT" and "no header" of TestInterop in internal/interop show what live brokers do.
+func TestExplicitDurable(t *testing.T) {
+	for _, row := range []struct {
+		rule, fixture string
+		recorded      string       // the fixture's header, or "" if it has none
+		producer      *Producer    // writes a new message like the fixture; if nil, the fixture is passed on
+		nodeDefault   DeliveryMode // of the queue or topic that has the message
+
+		mode    DeliveryMode // the JMSDeliveryMode that we read in the fixture
+		written string       // the header that we write
+		selects string       // a selector that matches the fixture
+	}{
+		{
+			rule:    "a new message is persistent, and says so",
+			fixture: "qpid-jms-send/header-defaults-message-producer", recorded: "00 53 70 c0 02 01 41", producer: &Producer{},
+			mode: Persistent, written: "00 53 70 c0 02 01 41",
+		},
+		{
+			rule:    "false is written too, where Qpid JMS leaves the header out",
+			fixture: "qpid-jms-send/header-non-persistent", recorded: "", producer: &Producer{Mode: NonPersistent},
+			mode: NonPersistent, written: "00 53 70 c0 02 01 42",
+		},
+		{
+			rule:    "a missing header takes the node's default",
+			fixture: "qpid-jms-receive/header-absent", recorded: "", nodeDefault: Persistent,
+			mode: Persistent, written: "00 53 70 c0 02 01 41",
+		},
+		{
+			rule:    "a missing field takes the node's default, and the priority of 9 stays",
+			fixture: "qpid-jms-receive/header-priority-9", recorded: "00 53 70 c0 04 02 40 50 09", nodeDefault: Persistent,
+			mode: Persistent, written: "00 53 70 c0 04 02 41 50 09",
+		},
+		{
+			rule:    "if the node has no default, a missing header means non-persistent",
+			fixture: "qpid-jms-receive/header-absent", recorded: "",
+			mode: NonPersistent, written: "00 53 70 c0 02 01 42",
+		},
+		{
+			rule:    "an explicit false wins over the node's default",
+			fixture: "qpid-jms-receive/header-durable-false-0x42", recorded: "00 53 70 c0 02 01 42", nodeDefault: Persistent,
+			mode: NonPersistent, written: "00 53 70 c0 02 01 42",
+		},
+		{
+			rule:    "an explicit true wins over the node's default",
+			fixture: "qpid-jms-receive/header-durable-true-0x41", recorded: "00 53 70 c0 02 01 41", nodeDefault: NonPersistent,
+			mode: Persistent, written: "00 53 70 c0 02 01 41",
+		},
+		{
+			rule:    "a selector sees the field as JMSDeliveryMode",
+			fixture: "qpid-jms-receive/header-durable-false-0x42", recorded: "00 53 70 c0 02 01 42",
+			mode: NonPersistent, written: "00 53 70 c0 02 01 42", selects: "JMSDeliveryMode = 'NON_PERSISTENT'",
+		},
+		{
+			rule:    "a selector sees the node's default if the field is missing",
+			fixture: "qpid-jms-receive/header-absent", recorded: "", nodeDefault: Persistent,
+			mode: Persistent, written: "00 53 70 c0 02 01 41", selects: "JMSDeliveryMode = 'PERSISTENT'",
+		},
+	} {
+		t.Run(row.rule, func(t *testing.T) {
+			c := fixture(t, row.fixture)
+			headerOf := func(message []byte) string { return fmt.Sprintf("% x", parseRaw(t, message).HeaderSection) }
+			require.Equal(t, row.recorded, headerOf(c.Wire()), "the fixture's header")
+			switch {
+			case row.producer != nil:
+				require.EqualValues(t, row.mode, recordedValue[int64](c, "observed.JMSDeliveryMode"), "what Qpid JMS has sent")
+			case row.nodeDefault == ModeUnset: // Qpid JMS knows no node's default
+				require.EqualValues(t, row.mode, recordedValue[int64](c, "JMSDeliveryMode"), "what Qpid JMS has read")
+			}
+
+			v := Consumer{NodeDefault: row.nodeDefault}.ViewRaw(parseRaw(t, c.Wire()), sentAt())
+			require.Equal(t, row.mode, v.DeliveryMode())
+			if row.selects != "" {
+				require.True(t, parseSelector(t, row.selects).Matches(v))
+				require.False(t, parseSelector(t, "NOT ("+row.selects+")").Matches(v))
+			}
+
+			if row.producer != nil {
+				stamp := must(row.producer.Stamp(sentAt(), NewID()))
+				require.Equal(t, row.written, headerOf(must(Editor{}.Append(nil, stamp, NewText("hello")))))
+				return
+			}
+			require.Equal(t, row.written, headerOf(must(AppendExplicit(nil, c.Wire(), row.nodeDefault))))
+			require.Equal(t, row.written, headerOf(must(Forwarder{NodeDefault: row.nodeDefault}.Append(nil, c.Wire(), sentAt()))))
+		})
+	}
+}
 
 // headerRows lists headers and their canonical encoding: the smallest form of each value, no
 // trailing nulls, durable always present [amqp 1.6, 3.2.1].
@@ -102,14 +196,10 @@ func TestHeaderViews(t *testing.T) {
 // An unset durable becomes the node's default; an explicit one stays.
 func TestExplicit(t *testing.T) {
 	for _, row := range []struct{ mode, node, want DeliveryMode }{
-		{ModeUnset, ModeUnset, NonPersistent},
 		{ModeUnset, NonPersistent, NonPersistent},
 		{ModeUnset, Persistent, Persistent},
 		{ModeUnset, 7, NonPersistent},
-		{NonPersistent, ModeUnset, NonPersistent},
-		{NonPersistent, Persistent, NonPersistent},
 		{Persistent, ModeUnset, Persistent},
-		{Persistent, NonPersistent, Persistent},
 		{7, Persistent, NonPersistent},
 	} {
 		h := Header{row.mode, Some[uint8](0), Some[uint32](0), Some(false), Some[uint32](0)}

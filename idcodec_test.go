@@ -22,6 +22,103 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// TestIDPrefixes shows how an id keeps its AMQP type through JMS, where every id is a string (AMQPBINDMAP-15). A
+// JMSMessageID must start with "ID:". A JMSCorrelationID may be any string of the application.
+//
+// A row names two fixtures. In that of testdata/qpid-jms-receive, Qpid JMS has read the value as message-id and as
+// correlation-id. In that of testdata/qpid-jms-send, it has sent the JMS string back as a correlation id.
+//
+// The rows of internal/interop/ids_test.go pass each type of id through live brokers.
+func TestIDPrefixes(t *testing.T) {
+	for _, row := range []struct {
+		rule, read, sent         string
+		value                    any    // on the wire
+		messageID, correlationID string // in JMS; each stands for the value again
+	}{
+		{
+			rule: "a string that starts with ID: stays as it is",
+			read: "id-string-id-prefix", sent: "reply-to-message-id-string-id-prefix",
+			value:         "ID:my-id",
+			messageID:     "ID:my-id",
+			correlationID: "ID:my-id",
+		},
+		{
+			rule: "a ulong is written in decimal",
+			read: "id-ulong-42-ulong-0x80", sent: "reply-to-message-id-ulong-42-ulong-0x80",
+			value:         uint64(42),
+			messageID:     "ID:AMQP_ULONG:42",
+			correlationID: "ID:AMQP_ULONG:42",
+		},
+		{
+			rule: "a uuid is written in lower case",
+			read: "id-uuid-all-f", sent: "reply-to-message-id-uuid-all-f",
+			value:         amqp.UUID(bytes.Repeat([]byte{0xff}, 16)),
+			messageID:     "ID:AMQP_UUID:ffffffff-ffff-ffff-ffff-ffffffffffff",
+			correlationID: "ID:AMQP_UUID:ffffffff-ffff-ffff-ffff-ffffffffffff",
+		},
+		{
+			rule: "a binary is written in upper-case hex",
+			read: "id-binary-all-hex-digits-vbin8", sent: "reply-to-message-id-binary-all-hex-digits-vbin8",
+			value:         []byte{0x01, 0x23, 0x45, 0x67, 0x89, 0xab, 0xcd, 0xef},
+			messageID:     "ID:AMQP_BINARY:0123456789ABCDEF",
+			correlationID: "ID:AMQP_BINARY:0123456789ABCDEF",
+		},
+		{
+			rule: "a string without ID: gets a prefix only as a message id, and a reply loses that prefix again",
+			read: "id-string-number-text", sent: "reply-to-message-id-string-number-text",
+			value:         "42",
+			messageID:     "ID:AMQP_NO_PREFIX:42",
+			correlationID: "42",
+		},
+		{
+			rule: "an application's own correlation id returns unchanged, without x-opt-app-correlation-id",
+			read: "id-string-number-text", sent: "correlation-id-string-number-text",
+			value:         "42",
+			messageID:     "ID:AMQP_NO_PREFIX:42",
+			correlationID: "42",
+		},
+		{
+			rule: "a string that looks like another type is marked as a string",
+			read: "id-string-id-amqp-uuid-not-a-uuid", sent: "reply-to-message-id-string-id-amqp-uuid-not-a-uuid",
+			value:         "ID:AMQP_UUID:not-a-uuid",
+			messageID:     "ID:AMQP_STRING:ID:AMQP_UUID:not-a-uuid",
+			correlationID: "ID:AMQP_STRING:ID:AMQP_UUID:not-a-uuid",
+		},
+		{
+			rule: "an unknown prefix means nothing, and needs no mark",
+			read: "id-string-id-amqp-unknown-type", sent: "reply-to-message-id-string-id-amqp-unknown-type",
+			value:         "ID:AMQP_UNKNOWN:x",
+			messageID:     "ID:AMQP_UNKNOWN:x",
+			correlationID: "ID:AMQP_UNKNOWN:x",
+		},
+	} {
+		t.Run(row.rule, func(t *testing.T) {
+			// From AMQP to JMS: first the fixture, as go-amqp and Qpid JMS read it, and then we.
+			read := fixture(t, "qpid-jms-receive/"+row.read)
+			require.Equal(t, &amqp.MessageProperties{MessageID: row.value, CorrelationID: row.value}, must(unmarshal(read.Wire())).Properties)
+			require.Equal(t, row.messageID, recordedValue[string](read, "JMSMessageID"))
+			require.Equal(t, row.correlationID, recordedValue[string](read, "JMSCorrelationID"))
+			v := Consumer{}.ViewRaw(parseRaw(t, read.Wire()), sentAt())
+			require.Equal(t, row.messageID, must(v.MessageID()).JMSMessageID())
+			require.Equal(t, row.correlationID, must(v.CorrelationID()).JMSCorrelationID())
+
+			// And back. The string alone says what it is, so no annotation marks an application's own id.
+			sendsValue := func(who string, message []byte) {
+				m := must(unmarshal(message))
+				require.Equal(t, row.value, m.Properties.CorrelationID, who)
+				require.NotContains(t, m.Annotations, "x-opt-app-correlation-id", who)
+			}
+			sendsValue("Qpid JMS", fixture(t, "qpid-jms-send/"+row.sent).Wire())
+			for _, jms := range []string{row.messageID, row.correlationID} {
+				id := must(ParseID(jms))
+				ours := must(Editor{}.Append(nil, Stamp{MessageID: id}, &Message{CorrelationID: id, Body: must(TextBody("hello"))}))
+				sendsValue(jms, ours)
+				require.Equal(t, row.value, must(unmarshal(ours)).Properties.MessageID, jms)
+			}
+		})
+	}
+}
+
 var aUUID = amqp.UUID{0x0f, 0x1e, 0x2d, 0x3c, 0x4b, 0x5a, 0x69, 0x78, 0x87, 0x96, 0xa5, 0xb4, 0xc3, 0xd2, 0xe1, 0xf0}
 
 // idRows lists ids in their smallest encoding and their JMS strings (AMQPBINDMAP-15) [amqp 1.6].
@@ -38,7 +135,6 @@ func idRows() []struct {
 		wire, message, correlation string
 	}{
 		{"none", nil, "40", "", ""},
-		{"with prefix", "ID:my-string-id", "a1 0f 49 44 3a 6d 79 2d 73 74 72 69 6e 67 2d 69 64", "ID:my-string-id", "ID:my-string-id"},
 		{"without prefix", "my-id", "a1 05 6d 79 2d 69 64", "ID:AMQP_NO_PREFIX:my-id", "my-id"},
 		{"empty", "", "a1 00", "ID:AMQP_NO_PREFIX:", ""},
 		{"only the prefix", "ID:", "a1 03 49 44 3a", "ID:", "ID:"},
@@ -52,7 +148,6 @@ func idRows() []struct {
 		{"marker binary", "ID:AMQP_BINARY:00", "a1 11 49 44 3a 41 4d 51 50 5f 42 49 4e 41 52 59 3a 30 30", "ID:AMQP_STRING:ID:AMQP_BINARY:00", "ID:AMQP_STRING:ID:AMQP_BINARY:00"},
 		{"marker string", "ID:AMQP_STRING:a", "a1 10 49 44 3a 41 4d 51 50 5f 53 54 52 49 4e 47 3a 61", "ID:AMQP_STRING:ID:AMQP_STRING:a", "ID:AMQP_STRING:ID:AMQP_STRING:a"},
 		{"marker no-prefix", "ID:AMQP_NO_PREFIX:a", "a1 13 49 44 3a 41 4d 51 50 5f 4e 4f 5f 50 52 45 46 49 58 3a 61", "ID:AMQP_STRING:ID:AMQP_NO_PREFIX:a", "ID:AMQP_STRING:ID:AMQP_NO_PREFIX:a"},
-		{"unknown marker", "ID:AMQP_FOO:a", "a1 0d 49 44 3a 41 4d 51 50 5f 46 4f 4f 3a 61", "ID:AMQP_FOO:a", "ID:AMQP_FOO:a"},
 		{"marker without colon", "ID:AMQP_ULONG", "a1 0d 49 44 3a 41 4d 51 50 5f 55 4c 4f 4e 47", "ID:AMQP_ULONG", "ID:AMQP_ULONG"},
 		{"lower-case marker", "ID:amqp_uuid:", "a1 0d 49 44 3a 61 6d 71 70 5f 75 75 69 64 3a", "ID:amqp_uuid:", "ID:amqp_uuid:"},
 		{"marker after a second prefix", "ID:ID:AMQP_UUID:", "a1 10 49 44 3a 49 44 3a 41 4d 51 50 5f 55 55 49 44 3a", "ID:ID:AMQP_UUID:", "ID:ID:AMQP_UUID:"},

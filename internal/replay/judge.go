@@ -92,10 +92,7 @@ func (v Verdict) String() string {
 // An exclamation mark precedes an action with a different result. Statistics look like (2/1/1/0):
 // messages in the queue, available, unacknowledged, and expired so far.
 func (v Verdict) Table() string {
-	assigned, shared := v.ours, v.other
-	if v.t.shared() {
-		assigned, shared = v.other, v.ours
-	}
+	assigned, shared := v.byStrategy()
 	rows := [][]string{{"", "recorded", "assigned", "shared"}}
 	for i, p := range v.ours {
 		mark := ""
@@ -105,6 +102,28 @@ func (v Verdict) Table() string {
 		rows = append(rows, []string{mark + p.action.String(), summary(p.recorded), summary(assigned[i].ours), summary(shared[i].ours)})
 	}
 	return fmt.Sprintf("%s (%s)\n", v.t.Name, v.t.Source) + table(rows)
+}
+
+func (v Verdict) byStrategy() (assigned, shared []played) {
+	if v.t.shared() {
+		return v.other, v.ours
+	}
+	return v.ours, v.other
+}
+
+// Deliveries says who gets which messages after an action: in the recording, and with each strategy.
+type Deliveries struct{ Action, Recorded, Assigned, Shared string }
+
+// Deliveries is like Table, without the observations that are not deliveries.
+func (v Verdict) Deliveries() (all []Deliveries) {
+	delivered := func(observed []step) string {
+		return summary(slices.DeleteFunc(slices.Clone(observed), func(s step) bool { return s.Op != "delivered" }))
+	}
+	assigned, shared := v.byStrategy()
+	for i, p := range v.ours {
+		all = append(all, Deliveries{p.action.String(), delivered(p.recorded), delivered(assigned[i].ours), delivered(shared[i].ours)})
+	}
+	return all
 }
 
 // Both returns a table of the trace's actions and their results in both strategies.

@@ -1,0 +1,224 @@
+package amqpjms_test
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/amqpjms/amqpjms/internal/replay"
+	"github.com/stretchr/testify/require"
+)
+
+// TestGroupStrategies shows both strategies for message groups (QPID-3720, QPID-3346). In both, a group has one
+// consumer at a time. With NewAssigned, that consumer keeps the group until it leaves. With NewShared, it keeps the
+// group only while it holds an unsettled message of it.
+//
+// A row has the steps of a queue, and who gets which messages after each step:
+//
+//	enqueue 1    message 1 arrives
+//	open c1      the consumer c1 attaches, without credit; with "copy", it only browses
+//	credit c1 2  c1 asks for 2 more messages, and waits for those that it cannot get yet
+//	accept c1 1  c1 settles message 1; after "release", the message returns to the queue instead
+//	count 1      the message has had 1 failed delivery
+//
+// Groups must do what a column says. So must the trace of Qpid Broker-J in testdata/broker-j-groups that the row
+// names for that column. Broker-J calls assigned groups "standard". A column without a trace follows from the rule.
+//
+// The rows "groups" of TestInterop in internal/interop compare Groups with live brokers.
+func TestGroupStrategies(t *testing.T) {
+	traces := readTraces(t)
+	for _, row := range []struct{ rule, assigned, shared, steps string }{
+		{
+			rule:     "an assigned group stays with its consumer, and a shared group is free once all its held messages are settled",
+			assigned: "standard-group-freed-when-last-message-settled",
+			shared:   "shared-group-freed-when-last-message-settled",
+			steps: `
+				step                | assigned     | shared
+				enqueue 1 group "A" |              |
+				enqueue 2 group "A" |              |
+				enqueue 3 group "A" |              |
+				open c1             |              |
+				open c2             |              |
+				credit c1 2         | c1 gets 1, 2 | c1 gets 1, 2
+				credit c2 1         |              |
+				accept c1 1         |              |
+				accept c1 2         |              | c2 gets 3`,
+		},
+		{
+			rule:     "a group waits for its consumer, and holds up no other message",
+			assigned: "standard-owner-without-credit-others-skip",
+			shared:   "shared-owner-without-credit-others-skip",
+			steps: `
+				step                | assigned        | shared
+				enqueue 1 group "A" |                 |
+				enqueue 2 group "A" |                 |
+				enqueue 3 group "A" |                 |
+				enqueue 4 group "B" |                 |
+				enqueue 5           |                 |
+				enqueue 6 group "A" |                 |
+				open c1             |                 |
+				open c2             |                 |
+				credit c1 1         | c1 gets 1       | c1 gets 1
+				credit c2 5         | c2 gets 4, 5    | c2 gets 4, 5
+				credit c1 5         | c1 gets 2, 3, 6 | c1 gets 2, 3, 6`,
+		},
+		{
+			rule:     "messages without a group go to anyone if groups are assigned, and form the group qpid.no-group if they are shared",
+			assigned: "standard-default-group-collides-with-explicit-qpid.no-group",
+			shared:   "shared-default-group-collides-with-explicit-qpid.no-group",
+			steps: `
+				step                            | assigned        | shared
+				enqueue 1                       |                 |
+				enqueue 2 group "qpid.no-group" |                 |
+				enqueue 3                       |                 |
+				enqueue 4 group "A"             |                 |
+				open c1                         |                 |
+				open c2                         |                 |
+				credit c1 1                     | c1 gets 1       | c1 gets 1
+				credit c2 3                     | c2 gets 2, 3, 4 | c2 gets 4
+				accept c1 1                     |                 | c2 gets 2, 3`,
+		},
+		{
+			rule:     "in a queue that groups by the property k, a key need not be a string",
+			assigned: "standard-same-group-int1-int1",
+			shared:   "shared-same-group-int1-int1",
+			steps: `
+				step                         | assigned  | shared
+				enqueue 1 property "k" int 1 |           |
+				enqueue 2 property "k" int 1 |           |
+				open c1                      |           |
+				open c2                      |           |
+				credit c1 1                  | c1 gets 1 | c1 gets 1
+				credit c2 1                  |           |
+				credit c1 1                  | c1 gets 2 | c1 gets 2`,
+		},
+		{
+			rule:     "the number 1 and the string 1 are different keys",
+			assigned: "standard-same-group-int1-string1",
+			shared:   "shared-same-group-int1-string1",
+			steps: `
+				step                              | assigned  | shared
+				enqueue 1 property "k" int 1      |           |
+				enqueue 2 property "k" string "1" |           |
+				open c1                           |           |
+				open c2                           |           |
+				credit c1 1                       | c1 gets 1 | c1 gets 1
+				credit c2 1                       | c2 gets 2 | c2 gets 2
+				credit c1 1                       |           |`,
+		},
+		{
+			rule:     "a consumer that leaves frees its group, and its unsettled messages come first",
+			assigned: "standard-connection-drop-with-unsettled",
+			shared:   "shared-connection-drop-with-unsettled",
+			steps: `
+				step                | assigned                        | shared
+				enqueue 1 group "A" |                                 |
+				enqueue 2 group "A" |                                 |
+				enqueue 3 group "A" |                                 |
+				open c1             |                                 |
+				open c2             |                                 |
+				credit c1 2         | c1 gets 1, 2                    | c1 gets 1, 2
+				credit c2 3         |                                 |
+				dropConnection c1   | c2 gets 1 count 1, 2 count 1, 3 | c2 gets 1 count 1, 2 count 1, 3
+				accept c2 1         |                                 |
+				accept c2 2         |                                 |
+				accept c2 3         |                                 |`,
+		},
+		{
+			rule:     "in a priority queue, a message overtakes others of its assigned group, but goes to the same consumer",
+			assigned: "standard-priority-queue-higher-priority-same-group-overtakes",
+			steps: `
+				step                           | assigned  | shared
+				enqueue 1 group "A" priority 4 |           |
+				enqueue 2 group "A" priority 4 |           |
+				open c1                        |           |
+				open c2                        |           |
+				credit c1 1                    | c1 gets 1 | c1 gets 1
+				enqueue 3 group "A" priority 9 |           |
+				enqueue 4 group "B" priority 0 |           |
+				credit c2 3                    | c2 gets 4 | c2 gets 4
+				credit c1 1                    | c1 gets 3 | c1 gets 3
+				accept c1 1                    |           |
+				accept c1 3                    |           | c2 gets 2
+				accept c2 4                    |           |`,
+		},
+		{
+			rule:   "in a priority queue, the first consumer gets the group of the most urgent message",
+			shared: "shared-priority-queue-two-groups",
+			steps: `
+				step                           | assigned  | shared
+				enqueue 1 group "A" priority 1 |           |
+				enqueue 2 group "B" priority 5 |           |
+				enqueue 3 group "A" priority 9 |           |
+				enqueue 4 group "B" priority 1 |           |
+				open c1                        |           |
+				open c2                        |           |
+				credit c1 1                    | c1 gets 3 | c1 gets 3
+				credit c2 1                    | c2 gets 2 | c2 gets 2
+				credit c1 2                    | c1 gets 1 | c1 gets 1
+				credit c2 2                    | c2 gets 4 | c2 gets 4`,
+		},
+		{
+			rule:     "a browser sees the waiting messages of every group, and takes no message and no group",
+			assigned: "standard-browser-sees-messages-blocked-for-others",
+			shared:   "shared-browser-sees-messages-blocked-for-others",
+			steps: `
+				step                | assigned    | shared
+				enqueue 1 group "A" |             |
+				enqueue 2 group "A" |             |
+				enqueue 3 group "B" |             |
+				open c1             |             |
+				credit c1 1         | c1 gets 1   | c1 gets 1
+				open b copy         |             |
+				credit b 10         | b gets 2, 3 | b gets 2, 3
+				open c2             |             |
+				credit c2 5         | c2 gets 3   | c2 gets 3
+				release c1 1        |             | c2 gets 1, 2
+				close b             |             |
+				enqueue 4 group "A" |             | c2 gets 4`,
+		},
+	} {
+		t.Run(row.rule, func(t *testing.T) {
+			for _, name := range strings.Fields(row.assigned + " " + row.shared) {
+				require.Contains(t, traces, name)
+				verdict, err := replay.Judge(traces[name]) // plays the trace's steps on a Groups of each strategy
+				require.NoError(t, err)
+				require.Equal(t, parseSteps(row.steps, name == row.shared), verdict.Deliveries(), name)
+			}
+		})
+	}
+}
+
+// parseSteps reads the steps of a row, and expects the recording to match one of its columns.
+func parseSteps(steps string, recordedShared bool) (want []replay.Deliveries) {
+	lines := strings.Split(strings.TrimSpace(steps), "\n")
+	for _, line := range lines[1:] {
+		cells := strings.Split(line, "|")
+		d := replay.Deliveries{Action: strings.TrimSpace(cells[0]), Assigned: strings.TrimSpace(cells[1]), Shared: strings.TrimSpace(cells[2])}
+		d.Recorded = d.Assigned
+		if recordedShared {
+			d.Recorded = d.Shared
+		}
+		want = append(want, d)
+	}
+	return want
+}
+
+// readTraces returns the recorded traces by their names.
+func readTraces(t *testing.T) map[string]*replay.Trace {
+	files, err := filepath.Glob("testdata/broker-j-groups/*.txt")
+	require.NoError(t, err)
+	byName := map[string]*replay.Trace{}
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		traces, err := replay.Read(bytes.NewReader(text))
+		require.NoError(t, err)
+		for _, trace := range traces {
+			byName[trace.Name] = trace
+		}
+	}
+	return byName
+}
