@@ -1,6 +1,7 @@
 package boltqueue_test
 
 import (
+	"io"
 	"path/filepath"
 	"testing"
 	"testing/synctest"
@@ -73,9 +74,9 @@ func (c channels) ids() (ids []uint64) {
 }
 
 func TestDispatcherExpiresMessagesWithoutAConsumer(t *testing.T) {
-	withBroker(t, []amqp.Message{{Header: &amqp.MessageHeader{Durable: true, TTL: time.Hour}}}, func(t *testing.T, b broker) {
+	withBroker(t, []amqp.Message{{Header: &amqp.MessageHeader{Durable: true, TTL: time.Second}}}, func(t *testing.T, b broker) {
 		require.Equal(t, 1, b.q.Len())
-		time.Sleep(time.Hour)
+		time.Sleep(time.Second)
 		synctest.Wait()
 		require.Zero(t, b.q.Len())
 		require.Empty(t, b.queues)
@@ -134,12 +135,43 @@ func TestDispatcherAsksAgainAfterAPreSettledDelivery(t *testing.T) {
 	})
 }
 
-func TestDispatcherRedeliversAfterARollback(t *testing.T) {
+func TestDispatcherRedeliversAfterAReleaseOrRollback(t *testing.T) {
 	withBroker(t, make([]amqp.Message, 1), func(t *testing.T, b broker) {
 		l, out := b.consumer(amqpjms.Link{}, 10)
+		b.settle(l, (<-out.transfers).Ref, amqpjms.Released)
+		synctest.Wait()
+		require.Len(t, out.transfers, 1)
 		tx := b.store.Begin()
 		require.True(t, tx.Accept(l.consumer, (<-out.transfers).Ref))
 		require.NoError(t, b.discharge(tx, true, l))
 		require.Equal(t, []uint64{1}, out.ids())
 	})
+}
+
+func TestDispatcherAnswersADrainOnlyAfterTheWholeBacklog(t *testing.T) {
+	withBroker(t, make([]amqp.Message, burst+10), func(t *testing.T, b broker) {
+		l, out := b.consumer(amqpjms.Link{}, 0)
+		b.flow(l, 0, 1000, true)
+		require.EqualValues(t, 1000, <-out.drains)
+		require.Len(t, out.ids(), burst+10)
+	})
+}
+
+func TestDispatcherDeliversDuringABackup(t *testing.T) {
+	withBroker(t, make([]amqp.Message, 2), func(t *testing.T, b broker) {
+		r, w := io.Pipe()
+		defer r.Close()
+		go b.store.Backup(w)
+		synctest.Wait()
+		l, out := b.consumer(amqpjms.Link{}, 1)
+		b.flow(l, 1, 1, false)
+		require.Equal(t, []uint64{1, 2}, out.ids())
+	})
+}
+
+func TestIdleDispatcherEndsWithItsStore(t *testing.T) {
+	d, err := openDispatcher(filepath.Join(t.TempDir(), "queues.db"), boltqueue.Config{Damaged: func(*boltqueue.DamageError) {}})
+	require.NoError(t, err)
+	require.NoError(t, d.store.Close())
+	require.ErrorIs(t, d.run(t.Context()), boltqueue.ErrStopped)
 }

@@ -15,8 +15,9 @@ import (
 	"github.com/amqpjms/amqpjms/internal/refqueue"
 )
 
-// A dispatcher gives the messages of a Store to consumers, and keeps their credit and the queues' timers. Copy it into
-// your broker. Connections call attach, flow, settle, detach and discharge, and send to the Store directly.
+// A dispatcher gives the messages of a Store to consumers, and keeps their credit and the queues' timers.
+// Copy this file into your broker, down to the type channels, and change the imports of boltqueue and refqueue.
+// Connections call attach, flow, settle, detach and discharge, and send to the Store directly.
 type dispatcher struct {
 	store *boltqueue.Store
 
@@ -52,7 +53,7 @@ type outbox interface {
 	Drained(deliveryCount uint32) // a flow with drain set, and a link-credit of 0
 }
 
-// openDispatcher opens a Store. Call run next, and close the Store after that has returned.
+// openDispatcher opens a Store. Call run next.
 func openDispatcher(path string, c boltqueue.Config) (*dispatcher, error) {
 	d := &dispatcher{queues: map[*boltqueue.Queue]*served{}, due: map[*boltqueue.Queue]bool{}, woken: make(chan struct{}, 1)}
 	c.Ready = d.wake // it only wakes, as a write to a socket would hold up a producer's Send
@@ -67,7 +68,7 @@ func openDispatcher(path string, c boltqueue.Config) (*dispatcher, error) {
 	return d, nil
 }
 
-// wake has run serve a queue and write its changes. Call it after Delete and Discard too.
+// wake has a queue served soon.
 func (d *dispatcher) wake(q *boltqueue.Queue) {
 	d.dueMu.Lock()
 	defer d.dueMu.Unlock()
@@ -78,12 +79,32 @@ func (d *dispatcher) wake(q *boltqueue.Queue) {
 	}
 }
 
-// run dispatches until ctx ends. After an error, close all connections and the Store, and open a new dispatcher.
+// run dispatches, and writes outcomes, expiries and dead letters, until ctx ends or the Store stops. Then close the Store
+// before you detach the links, or each held message gets a failed delivery. After an error, open a new dispatcher.
 func (d *dispatcher) run(ctx context.Context) error {
+	var dispatching sync.WaitGroup
+	defer dispatching.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	dispatching.Go(func() { d.dispatch(ctx) }) // so that no delivery waits for a write or a backup
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
+		case <-time.After(10 * time.Millisecond):
+		}
+		if err := d.store.Flush(); err != nil {
+			return err
+		}
+	}
+}
+
+// dispatch serves the queues that are woken.
+func (d *dispatcher) dispatch(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
 		case <-d.woken:
 		}
 		d.dueMu.Lock()
@@ -93,11 +114,11 @@ func (d *dispatcher) run(ctx context.Context) error {
 		for q := range due {
 			d.serve(q, time.Now())
 		}
-		if err := d.store.Flush(); err != nil { // outcomes, expiries and dead letters
-			return err
-		}
 	}
 }
+
+// burst is how many messages a queue gives out before the other queues have their turn.
+const burst = 64
 
 // serve gives out a queue's messages, answers its drains, and sets its timer.
 func (d *dispatcher) serve(q *boltqueue.Queue, now time.Time) {
@@ -107,12 +128,16 @@ func (d *dispatcher) serve(q *boltqueue.Queue, now time.Time) {
 
 	// Ask the links in turn until none gets a message. One pre-settled delivery can free a group for a link that
 	// was already asked.
-	for idle := 0; idle < len(s.links); {
+	for idle, sent := 0, 0; idle < len(s.links); {
+		if sent == burst {
+			d.wake(q)
+			return
+		}
 		s.turn = (s.turn + 1) % len(s.links)
 		idle++
 		delivered := s.links[s.turn].deliver(now)
 		if delivered {
-			idle = 0
+			idle, sent = 0, sent+1
 		}
 	}
 	for _, l := range s.links {
@@ -193,6 +218,7 @@ func (d *dispatcher) detach(l *link) {
 }
 
 // discharge ends a transaction that has accepted messages of these links. Either result can free a message or a group.
+// If one of its Sends has failed, set fail and reject the commit, as Commit would write the rest.
 func (d *dispatcher) discharge(tx *boltqueue.Transaction, fail bool, accepted ...*link) (err error) {
 	if fail {
 		tx.Rollback()

@@ -77,12 +77,12 @@ func openFile(path string, options *bolt.Options) (*file, error) {
 	o := *cmp.Or(options, &bolt.Options{Timeout: time.Second, FreelistType: bolt.FreelistMapType})
 	o.NoStatistics = false // see used
 	f := &file{path: path}
-	err := f.enter(func() error {
+	err := f.enter(func() (err error) {
+		_, errName := os.Lstat(path)
 		info, errStat := os.Stat(path)
-		var err error
 		switch {
 		case o.OpenFile != nil: // the path may not be that of the file
-		case errStat != nil && !o.ReadOnly:
+		case errName != nil && !o.ReadOnly:
 			err = create(path, &o)
 		case errStat == nil && info.Size() > 0:
 			err = checkLength(path, o.Timeout)
@@ -92,7 +92,8 @@ func openFile(path string, options *bolt.Options) (*file, error) {
 		}
 		return err
 	})
-	if dir, err := os.Open(filepath.Dir(path)); err == nil { // a new file's name must outlast a loss of power
+	target, _ := filepath.EvalSymlinks(path)
+	if dir, err := os.Open(filepath.Dir(target)); err == nil { // a new file's name must outlast a loss of power
 		defer dir.Close()
 		_ = dir.Sync() // not every system can sync a directory
 	}
@@ -100,6 +101,7 @@ func openFile(path string, options *bolt.Options) (*file, error) {
 }
 
 // create makes a file under another name first, so that a full disk or a crash leaves no part of one at the path.
+// A crash can leave the draft, which is safe to delete.
 func create(path string, o *bolt.Options) error {
 	draft := filepath.Join(filepath.Dir(path), "boltqueue-draft-"+rand.Text())
 	defer os.Remove(draft)
@@ -187,6 +189,9 @@ func roomFor(encoded []byte) int64 {
 	size := entrySize + keySize + fieldsSize + len(encoded) + sumSize
 	return int64(size + min(size, os.Getpagesize()))
 }
+
+// roomForQueue is like roomFor, for the three buckets of a queue. Any message can make each need another page.
+func roomForQueue(name string) int64 { return int64(2*len(name) + 3*os.Getpagesize()) }
 
 // queues returns the last id of each queue.
 func (f *file) queues() (map[string]uint64, error) {
@@ -297,50 +302,75 @@ func (c change) apply(queues *bolt.Bucket) error {
 			return nil // the next Open names the damaged record, which must not fail the batch
 		}
 		head.Failures = max(head.Failures, head.Failures+1)
-		return holder(heads, key).Put(key, encode(head))
+		return put(heads, head)
 	case deleteMessage:
 		return remove(messages, key)
 	case deleteHead:
 		return remove(heads, key)
 	}
-	return remove(queues, name)
-}
-
-// put adds a new record to a bucket.
-func put(b *bolt.Bucket, r refqueue.Record) error {
-	key := keyOf(r.ID)
-	if len(r.Encoded) < largeSize {
-		return b.Put(key, encode(r))
-	}
-	_, errMark := b.Tx().CreateBucketIfNotExists([]byte(largeMark))
-	own, errOwn := b.CreateBucket(key)
-	if err := cmp.Or(errMark, errOwn); err != nil {
+	// bbolt can overlook an inner bucket of one that the same transaction has changed, and never free its pages.
+	if err := cmp.Or(removeAll(queue, headsBucket), removeAll(queue, messagesBucket)); err != nil {
 		return err
 	}
-	return own.Put(key, encode(r))
+	return queues.DeleteBucket(name)
+}
+
+// put adds or replaces a record.
+func put(b *bolt.Bucket, r refqueue.Record) error {
+	key := keyOf(r.ID)
+	if len(r.Encoded) >= largeSize && b.Bucket(key) == nil {
+		errOld := b.Delete(key)
+		_, errOwn := b.CreateBucket(key)
+		_, errMark := b.Tx().CreateBucketIfNotExists([]byte(largeMark))
+		if err := cmp.Or(errOld, errOwn, errMark); err != nil {
+			return err
+		}
+	}
+	return holder(b, key).Put(key, encode(r))
 }
 
 // holder returns the bucket of a large record, and otherwise b.
 func holder(b *bolt.Bucket, key []byte) *bolt.Bucket { return cmp.Or(b.Bucket(key), b) }
 
-func get(b *bolt.Bucket, key []byte) []byte { return holder(b, key).Get(key) }
-
-// remove deletes a record or a bucket. It deletes inner buckets first, as bbolt can overlook one if the same
-// transaction has changed its parent, and then never frees its pages.
-func remove(parent *bolt.Bucket, key []byte) error {
-	b := parent.Bucket(key)
-	if b == nil {
-		return parent.Delete(key)
+// get returns a record, or nil if it is missing. A large record whose own page is damaged counts as missing.
+func get(b *bolt.Bucket, key []byte) (value []byte) {
+	own := b.Bucket(key)
+	if own == nil {
+		return b.Get(key)
 	}
-	var inner [][]byte
-	err := b.ForEachBucket(func(key []byte) error {
-		inner = append(inner, key)
+	_ = guarded(func() error {
+		value = own.Get(key)
 		return nil
 	})
-	for _, key := range inner {
-		err = cmp.Or(err, remove(b, key))
+	return value
+}
+
+// remove deletes a record. It leaves a bucket that lacks its record, as that bucket may point to the pages of another.
+func remove(b *bolt.Bucket, key []byte) error {
+	switch {
+	case b.Bucket(key) == nil:
+		return b.Delete(key)
+	case get(b, key) == nil:
+		return nil
 	}
-	return cmp.Or(err, parent.DeleteBucket(key))
+	return b.DeleteBucket(key)
+}
+
+// removeAll deletes one of the two buckets of a queue, and first the buckets of its large records.
+func removeAll(queue *bolt.Bucket, kind string) error {
+	b := queue.Bucket([]byte(kind))
+	var large [][]byte
+	err := b.ForEachBucket(func(key []byte) error {
+		large = append(large, key)
+		return nil
+	})
+	for _, key := range large {
+		if get(b, key) == nil {
+			return fmt.Errorf("%w: the record %x is missing", errFault, key)
+		}
+		err = cmp.Or(err, b.DeleteBucket(key))
+	}
+	return cmp.Or(err, queue.DeleteBucket([]byte(kind)))
 }
 
 // checkFits returns an error for a message or a name that bbolt would refuse, and with it the whole batch.
@@ -378,7 +408,7 @@ func decode(key, value []byte) (refqueue.Record, error) {
 	r, end := refqueue.Record{ID: binary.BigEndian.Uint64(key)}, len(value)-sumSize
 	switch {
 	case value == nil:
-		return r, errors.New("the record is missing")
+		return r, errors.New("the record is missing or cannot be read")
 	case end < fieldsSize || checksum(key, value[:end]) != binary.BigEndian.Uint32(value[end:]):
 		return r, errors.New("the record is damaged: wrong checksum")
 	}

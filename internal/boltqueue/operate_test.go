@@ -181,7 +181,7 @@ func TestOpenTransactionsCountTowardMaxBytes(t *testing.T) {
 	require.NoError(t, tx.Send(g.Queue("q"), message(large, true), now()))
 	require.ErrorIs(t, g.Queue("q").Send(message(large, true), now()), ErrFull)
 	require.NoError(t, g.Queue("q").Send(message(large, false), now()), "it stays in memory")
-	g.send("temporary", large)
+	require.ErrorIs(t, g.Queue("temporary").Send(message(large, true), now()), ErrFull, "it could become a stored dead letter")
 	tx.Rollback()
 	tx.Rollback()
 	g.send("q", large)
@@ -189,6 +189,18 @@ func TestOpenTransactionsCountTowardMaxBytes(t *testing.T) {
 	g.Queue("q").Delete()
 	require.NoError(t, g.Flush())
 	g.send("q", large)
+}
+
+func TestFanOutToManyQueuesStaysWithinTheDisk(t *testing.T) {
+	g := newRig(t)
+	g.limit(2 << 20)
+	tx, err := g.Begin(), error(nil)
+	for i := 0; err == nil; i++ {
+		err = tx.Send(g.Queue(fmt.Sprint(i)), message("a", true), now())
+	}
+	require.ErrorIs(t, err, ErrFull)
+	require.NoError(t, tx.Commit())
+	require.Less(t, g.used, g.maxBytes)
 }
 
 func TestLenCountsDelayedWaitingAndHeldMessages(t *testing.T) {

@@ -48,11 +48,15 @@ type Config struct {
 
 	// Bolt may be nil, and Open then waits for a second if another process has the file. Your own options need a
 	// Timeout, or Open waits forever. Leave NoFreelistSync off, as it lets a damaged page end the process.
+	// With OpenFile, Open cannot check for a truncated file, or keep a full disk from leaving a broken new one.
 	Bolt *bolt.Options
 
 	// MaxBytes, if it is positive, refuses a message with [ErrFull] if the file would then have more bytes in use.
-	// Messages that stay in memory, outcomes and dead letters are never refused. bbolt needs room even to delete,
-	// so the disk, and Bolt.MaxSize if it is set, must have four times MaxBytes and 1 MiB more.
+	// bbolt needs room even to delete, so the disk, and Bolt.MaxSize if it is set, must have four times MaxBytes and
+	// 1 MiB more. A message's head counts twice, and even an empty queue takes a page of 4 kB until it is deleted.
+	//
+	// Outcomes, dead letters and messages that cannot reach the file are never refused. Messages in memory do not
+	// count, so a Temporary queue with DeadLetters needs further disk for its whole backlog.
 	MaxBytes int64
 }
 

@@ -3,6 +3,7 @@ package boltqueue
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -352,18 +353,56 @@ func TestUnreadableBodyIsNamedAndStaysInTheFile(t *testing.T) {
 }
 
 func TestDamagedLargeBodyCostsNoOther(t *testing.T) {
-	g := newRig(t, "first", padded("second", 100_000), "third")
+	third := padded("third", 1<<20)
+	g := newRig(t, "first", padded("second", 100_000), third)
 	g.crash(func(file []byte) []byte {
 		page := bytes.Index(file, []byte("second ")) / os.Getpagesize()
 		clear(file[page*os.Getpagesize():][:os.Getpagesize()])
 		return file
 	})
-	g.gets("q", amqpjms.Link{}, "first", "third")
-	require.Equal(t, 2, g.Queue("q").Len())
+	g.gets("q", amqpjms.Link{}, "first", third).Settle(g.refs[third], amqpjms.Accepted)
+	require.Equal(t, 1, g.Queue("q").Len())
 	require.True(t, g.Queue("q").Discard(2))
 	g.restart()
-	g.has("q", "first", "third")
+	g.has("q", "first")
 	require.Empty(t, g.damaged)
+	require.Less(t, g.used, int64(200_000), "only the damaged body stays")
+}
+
+// rootOf returns the encoded number of the page on which a large body starts, or for id 0 the page that lists them.
+func (g *rig) rootOf(id uint64) (root string) {
+	require.NoError(g.t, g.file.view(func(tx *bolt.Tx) error {
+		root = string(binary.NativeEndian.AppendUint64(nil, uint64(holder(must(records(tx, "q", messagesBucket)), keyOf(id)).Root())))
+		return nil
+	}))
+	return root
+}
+
+func TestDamagedPageNumberFreesNoOtherPages(t *testing.T) {
+	for _, other := range []uint64{2, 0} {
+		healthy, next := padded("b", 100_000), padded("c", 100_000)
+		g := newRig(t, padded("a", 100_000), healthy)
+		g.crash(replacing(string(keyOf(1))+g.rootOf(1), string(keyOf(1))+g.rootOf(other)))
+		g.gets("q", amqpjms.Link{}, healthy)
+		require.True(t, g.Queue("q").Discard(1))
+		g.send("other", next, next, next)
+		g.restart()
+		g.has("q", healthy)
+
+		g.Queue("q").Delete()
+		require.ErrorContains(t, g.Flush(), "the file is damaged")
+	}
+}
+
+func TestDamagedKeyOfALargeBodyStopsNoSend(t *testing.T) {
+	for _, next := range []string{"b", padded("b", 100_000)} {
+		g := newRig(t, padded("a", 100_000))
+		g.crash(replacing(string(keyOf(1))+g.rootOf(1), string(keyOf(2))+g.rootOf(1)))
+		g.send("q", next)
+		g.gets("q", amqpjms.Link{PreSettled: true}, next)
+		g.restart()
+		g.checkPages()
+	}
 }
 
 func TestRejectedMessageThatCannotBeReadStays(t *testing.T) {

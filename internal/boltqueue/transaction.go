@@ -13,13 +13,14 @@ import (
 // drops what it has sent, and returns what it has accepted without a failure. One that has ended is open and empty.
 type Transaction struct {
 	store    *Store
-	sent     []arrival // with whole messages
-	reserved int64     // its part of Store.reserved
+	sent     []arrival       // with whole messages
+	reserved int64           // its part of Store.reserved
+	queues   map[*Queue]bool // for which it has reserved room
 	accepted refqueue.Transaction
 }
 
 // Begin returns a new transaction.
-func (s *Store) Begin() *Transaction { return &Transaction{store: s} }
+func (s *Store) Begin() *Transaction { return &Transaction{store: s, queues: map[*Queue]bool{}} }
 
 // Send adds a message that arrives now to the transaction, and keeps encoded. Its errors are those of [Queue.Send].
 // The message counts toward [Config.MaxBytes] at once, so end every transaction, even that of a lost connection.
@@ -39,14 +40,19 @@ func (t *Transaction) Send(q *Queue, encoded []byte, now time.Time) error {
 // reserve takes room in the file for a message that the queue has checked.
 func (t *Transaction) reserve(q *Queue, encoded []byte) error {
 	s := t.store
-	if s.config.MaxBytes <= 0 || q.options.Temporary || !q.isDurable(encoded) {
+	neverStored := q.options.Temporary && q.options.DeadLetters == ""
+	if s.config.MaxBytes <= 0 || neverStored || !q.isDurable(encoded) {
 		return nil
 	}
 	head, _ := refqueue.Head(encoded)
 	room, taken := roomFor(encoded)+roomFor(head), s.used+s.reserved
+	if !t.queues[q] {
+		room += roomForQueue(q.name)
+	}
 	if taken+room > s.config.MaxBytes {
 		return fmt.Errorf("%w: a message for queue %q needs %d bytes, and %d of %d are taken (Config.MaxBytes)", ErrFull, q.name, room, taken, s.config.MaxBytes)
 	}
+	t.queues[q] = true
 	t.reserved += room
 	s.reserved += room
 	return nil
@@ -71,6 +77,7 @@ func (t *Transaction) Commit() error {
 	b := s.next
 	b.reserved += t.reserved
 	t.sent, t.reserved = nil, 0
+	clear(t.queues)
 	s.mu.Unlock()
 	return s.await(b)
 }
@@ -81,6 +88,7 @@ func (t *Transaction) Rollback() {
 	defer t.store.mu.Unlock()
 	t.store.reserved -= t.reserved
 	t.sent, t.reserved = nil, 0
+	clear(t.queues)
 	if t.store.stopped == nil {
 		t.accepted.Rollback()
 	}
