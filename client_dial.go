@@ -452,7 +452,16 @@ func confirm(ctx context.Context, conn *amqp.Conn) (time.Duration, error) {
 		return 0, err
 	}
 	begun := time.Now()
-	err = session.Close(ctx)
+	if peer, _ := DetectPeer(conn.Properties()); peer.mayIgnoreEnd() {
+		briefly, cancel := context.WithTimeout(ctx, cleanupPause+2*begun.Sub(start))
+		defer cancel()
+		err = session.Close(briefly)
+		if briefly.Err() != nil { // the answer to the begin is proof enough
+			err = ctx.Err()
+		}
+	} else {
+		err = session.Close(ctx)
+	}
 	return min(begun.Sub(start), time.Since(begun)), err
 }
 

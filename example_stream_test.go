@@ -30,7 +30,8 @@ func ExampleClient_Consume_stream() {
 	events := amqpjms.Consumer{Destination: amqpjms.Queue.Named("events")}
 	err = client.Consume(ctx, events, options, func(ctx context.Context, v amqpjms.View) error {
 		delivered.Store(true)
-		log.Println(v.Annotation("x-stream-offset"))
+		offset, _ := v.Annotation("x-stream-offset").Long()
+		log.Println(offset)
 		return nil
 	})
 	if err != nil {

@@ -115,6 +115,10 @@ func (p *Peer) releasesUnroutable() bool { return p.isRabbitMQ() }
 // has ended another.
 func (p *Peer) forgetsSessionsLate() bool { return p.Product == productBrokerJ }
 
+// mayIgnoreEnd reports whether the peer sometimes ends a session without answering. RabbitMQ 3 can stop the
+// session's writer before that has sent the answer.
+func (p *Peer) mayIgnoreEnd() bool { return p.Product == productRabbitMQ3 }
+
 // findsSourceByLinkName reports whether the peer gives a new link the source of an open or durable link with the
 // same name, even on another session, and ignores the source that the new link asks for.
 func (p *Peer) findsSourceByLinkName() bool { return p.Product == productBrokerJ }

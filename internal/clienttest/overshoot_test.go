@@ -53,7 +53,7 @@ func TestCreditIsToppedUpUnlessTheBrokerOvershoots(t *testing.T) {
 	}
 }
 
-func TestPreSettledStopLeavesTheCreditUntilClassicIsSilent(t *testing.T) {
+func TestPreSettledStopLetsClassicUseNewCredit(t *testing.T) {
 	withScriptedPeer(t, func(t *testing.T, p *scriptedPeer) {
 		p.product = namedClassic
 		p.dial()
@@ -77,6 +77,32 @@ func TestPreSettledStopLeavesTheCreditUntilClassicIsSilent(t *testing.T) {
 		p.say(0, hexTransfer(2, hexTrue)+hexText("late"), answer)
 		require.NoError(t, <-done)
 		require.Equal(t, "slow slow late", handled.String())
+	})
+}
+
+func TestPreSettledStopDoesNotWaitForATrickle(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Product = namedClassic
+		g.dial()
+		g.consume(preSettledQueue(), nil, nil)
+		time.Sleep(time.Second)
+		g.publish("queue://q", "a")
+		require.NoError(t, g.Close(g.within(50*time.Millisecond)))
+		require.Equal(t, "a", g.handled.String())
+	})
+}
+
+func TestJobEndsBetweenTheMessagesOfATrickle(t *testing.T) {
+	withRigs(t, map[string]amqpjms.Consumer{"unsettled": fromQueue("q"), "pre-settled": preSettledQueue()}, func(t *testing.T, g *rig, from amqpjms.Consumer) {
+		g.options.Peer = amqpjms.RabbitMQ3()
+		g.dial()
+		done := g.consume(from, &amqpjms.ConsumeOptions{UntilEmpty: true}, nil)
+		for range 4 {
+			g.publish("/amq/queue/q", "a")
+			time.Sleep(400 * time.Millisecond)
+		}
+		require.Len(t, done, 1)
+		require.NoError(t, <-done)
 	})
 }
 

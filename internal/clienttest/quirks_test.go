@@ -300,3 +300,19 @@ func TestStreamOffsetWithAStringKey(t *testing.T) {
 		require.NotContains(t, g.stored("/amq/queue/copies")[0].Annotations, "x-stream-offset")
 	})
 }
+
+func TestDialNeedsAnAnswerToItsEndExceptFromRabbitMQ3(t *testing.T) {
+	for version, want := range map[string]error{"3.13.7": nil, "4.2.5": context.DeadlineExceeded} {
+		withScriptedPeer(t, func(t *testing.T, p *scriptedPeer) {
+			p.product, p.version = namedRabbit, version
+			p.began.Store(codeEnd) // so the first end gets no answer
+			var err error
+			p.Client, err = amqpjms.Dial(p.ctx, "amqp://127.0.0.1", &p.options)
+			require.ErrorIs(t, err, want, version)
+			if err == nil {
+				p.send("q", 1)
+				require.Len(t, p.heard(codeTransfer), 1)
+			}
+		})
+	}
+}

@@ -66,7 +66,7 @@ type scriptedPeer struct {
 	// A test may change these before it dials.
 	options            amqpjms.ClientOptions
 	window, idleMillis uint32
-	product            string // that it announces, or ""
+	product, version   string // that it announces, or ""
 	sendMode           string // with which it answers a sender
 
 	out   chan []byte
@@ -200,8 +200,8 @@ func (p *scriptedPeer) answer(f heardFrame) {
 	case codeOpen:
 		fields := []string{hexString("peer"), hexNull, hexUint(64 << 10), hexNull, hexUint(p.idleMillis)}
 		if p.product != "" {
-			entry := hexSymbol("product") + hexString(p.product)
-			fields = append(fields, hexNull, hexNull, hexNull, hexNull, fmt.Sprintf("c1%02x02%s", 1+len(entry)/2, entry))
+			entry := hexSymbol("product") + hexString(p.product) + hexSymbol("version") + hexString(p.version)
+			fields = append(fields, hexNull, hexNull, hexNull, hexNull, fmt.Sprintf("c1%02x04%s", 1+len(entry)/2, entry))
 		}
 		p.write(0, 0, hexList(codeOpen, fields...))
 	case codeBegin:

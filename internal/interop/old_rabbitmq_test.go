@@ -75,6 +75,14 @@ func TestOldRabbitMQKeepsMessagesAcrossARestart(t *testing.T) {
 	assert.Equal(t, stamp.MessageID, must(kept.MessageID()))
 }
 
+// About one end of a session in 200 gets no answer.
+func TestOldRabbitMQCanAlwaysBeDialed(t *testing.T) {
+	url := rabbitMQ3().urlAt("amqp", rabbitMQ3().start(t))
+	for range 1000 {
+		dialService(t, url, amqpjms.ClientOptions{}).close(t)
+	}
+}
+
 func TestOldRabbitMQLosesNoPreSettledMessage(t *testing.T) {
 	onOldRabbitMQ(t, losesNoPreSettledMessage)
 }
