@@ -1,38 +1,4 @@
-# demo   prints recorded messages as JMS reads them
-# test   checks format, vets, and runs every test, property tests at a small size
-# bench  runs the benchmarks, and compares them with go-amqp by benchstat; some 5 minutes.
-#        BENCH=IDs/ParseID selects benchmarks, as go test -bench does, and COUNTS=10 sets the number of runs
-#
-# test-store   vets and tests the store on bbolt, which is a module of its own
-# race         runs the tests with the race detector
-# test-long    runs property tests at full size, builds for other platforms, and gives each fuzz
-#              target FUZZ inputs
-# simulate     runs the simulation of the Client with 20,000 seeds. SEEDS=500 runs fewer, FIRST=20001 starts
-#              there, SEED=1234 runs that one up to 20 times, and TRACE=1 prints every event
-# staticcheck  runs staticcheck; .ci/staticcheck says which old lines are exempt
-# compatible   checks that programs written for a release still compile and behave the same, and
-#              that what they stored still loads
-# lint         runs staticcheck and govulncheck, which needs the Go vulnerability database
-#
-# bench-peers   compares the mapping with go-amqp, Qpid JMS, proton-j and three brokers; some 10 minutes
-# bench-client  compares the Client with plain go-amqp and Qpid JMS on Artemis, and with plain go-amqp on three
-#               more brokers and a slow network; some 10 minutes. TABLE=Brokers runs only the second part
-#               Both print the tables of docs/performance.md. ROWS='1 MiB' selects rows, ROUNDS=3 sets
-#               the number of rounds, and SCALE=0.1 shortens each measurement and warm-up
-# bench-store   recovers up to a million stored messages; it needs 3 GB of disk
-#
-# interop           runs live tests with ActiveMQ Classic, Broker-J, Artemis, RabbitMQ 4.2 and a JMS application
-# interop-rabbitmq  runs them with RabbitMQ 4.0 and 4.3
-# interop-old       runs the table of features and the Client's tests on the oldest tested versions; some 15 minutes.
-#                   OLD='classic-5.18.7 artemis-2.28.0 jms-1.13.0' runs others
-# interop-clusters  runs the tests with several brokers, and the ledger across a failover of each cluster
-# interop-ledger    sends 100,000 messages in 1,000 groups through Clients under faults, on each
-#                   broker of make interop, and 20,000 through transactions
-# interop-workers   sends 100,000 messages in 1,000 groups through Workers on each broker except
-#                   RabbitMQ 4.0 and 4.2; some 10 minutes. MESSAGES=10000 sends fewer
-#
-# broker  runs an ActiveMQ Classic on 127.0.0.1:5672
-# ask     runs a JMS application that sends it a request and prints the reply
+# CONTRIBUTING.md describes the targets and their variables.
 
 GO     ?= go
 FUZZ   ?= 100000

@@ -62,6 +62,9 @@ var artemisFaults = [...]fault{ // AMQPMessage
 	{in: inAnnotation, name: AnnotationDestination, types: ^(numberTypes | 1<<wire.Null), harm: harmRejected, effect: rejectedIfFirst},
 }
 
+// These rows describe Classic 6.3.1 with its default settings. With the raw transformer, or for a non-persistent message
+// before 5.19.5 or 6.2.4, it takes some of these values, such as a list of symbols in an annotation. No row names a
+// property JMSExpiration, by which Classic expires a forwarded message that has no absolute-expiry-time.
 var classicFaults = [...]fault{ // see check_broker_classic.go
 	{in: inCopied, types: 1<<wire.Timestamp | 1<<wire.UUID | 1<<wire.Array | 1<<wire.Described, harm: harmUnread,
 		effect: "a timestamp, uuid, array or described value" + storedUnread, remedy: sendAsText},

@@ -211,6 +211,8 @@ func redirection(err error) (map[string]any, bool) {
 
 // follow returns the endpoint that the broker at from has named. If the Client must not go there, follow logs
 // and returns the reason. Every address that comes from a broker passes through here.
+//
+// Addresses are compared as text. One that is in no URL gets the credentials and the virtual host of from.
 func (d *dialer) follow(from endpoint.Endpoint, info map[string]any) (endpoint.Endpoint, error) {
 	to, err := from.Redirect(info)
 	i := slices.IndexFunc(d.endpoints[:d.configured], to.SameAddress)
@@ -231,7 +233,8 @@ func (d *dialer) follow(from endpoint.Endpoint, info map[string]any) (endpoint.E
 }
 
 // learnBackups replaces the backups with the list that the broker of k has sent. If there is no list, the old
-// backups stay, because a backup that has taken over sends no list.
+// backups stay, because a backup that has taken over sends no list. A broker sends its list only when a
+// connection opens.
 func (d *dialer) learnBackups(k *connection) {
 	list, _ := k.amqp.Properties()["failover-server-list"].([]any)
 	if len(list) == 0 {

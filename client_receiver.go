@@ -355,6 +355,8 @@ func (c *Client) joinSubscription(from Consumer, exclusive bool) (n int, release
 // linkNames holds the names of a Client's receiving links. A call keeps its name while the Client reconnects,
 // so that a later call cannot take the name away. Names are recorded for every product, because the next
 // connection may reach another product.
+//
+// Two calls may share a name if they read the same queue in the same way, although Broker-J then keeps detaching each.
 type linkNames struct {
 	mu   sync.Mutex
 	uses []nameUse         // oldest first

@@ -16,6 +16,7 @@ var (
 	markdownCode    = regexp.MustCompile("`[^`\n]*`")
 	markdownLink    = regexp.MustCompile(`\]\(([^)]*)\)`)
 	markdownHeading = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	htmlAnchor      = regexp.MustCompile(`<a id="([^"]*)">`)
 	notInAnchor     = regexp.MustCompile(`[^\pL\pN_ -]`)
 )
 
@@ -63,11 +64,14 @@ func TestManualShowsCompiledCode(t *testing.T) {
 	require.NotZero(t, blocks)
 }
 
-// anchorsOf returns the anchors that GitHub gives to the headings of a page.
+// anchorsOf returns the anchors that GitHub gives to the headings of a page, and those that the page sets itself.
 func anchorsOf(page string) (anchors []string) {
 	for _, heading := range markdownHeading.FindAllStringSubmatch(markdownBlock.ReplaceAllString(page, ""), -1) {
 		words := notInAnchor.ReplaceAllString(strings.ToLower(heading[1]), "")
 		anchors = append(anchors, strings.ReplaceAll(words, " ", "-"))
+	}
+	for _, anchor := range htmlAnchor.FindAllStringSubmatch(page, -1) {
+		anchors = append(anchors, anchor[1])
 	}
 	return anchors
 }

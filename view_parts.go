@@ -20,7 +20,10 @@ import (
 // message. The strings of an encoded message share one allocation: clone one that you keep for long.
 // If the consumer's Peer cannot write the message's delay, that of the Stamp has a form that can.
 // Delivery annotations, the footer, and annotations whose key is not a symbol are left out;
-// docs/libraries.md lists what else Append does not restore.
+// so are an empty content-type or content-encoding, an expiry time of 0, and a delivery time before the timestamp.
+//
+// In a body's map, keys that are symbols become strings, and a key that Go cannot hash is an error. Append leaves out a
+// ttl of 0 for a broker that would expire the message, and refuses a delay beside the property AMQ_SCHEDULED_DELAY.
 //
 // The Message keeps what brokers route and deduplicate by, such as Artemis's _AMQ_DUPL_ID. To pass a
 // message on to another destination, use [Client.Resend], which removes that. If you make several

@@ -19,6 +19,11 @@ const (
 // its deliveries each time. So while messages are retried, the window has no room to spare, and the run sheds
 // the credit that it issued before. If a message still comes again, the new delivery replaces the earlier
 // delivery.
+//
+// A failing message still loses a delivery at the end of each lock if the window has room for more messages than the
+// queue has. Otherwise it loses one every 10 minutes, when the service closes the idle link.
+//
+// The service's SDK waits for it to confirm each outcome (receiver settle mode second). Consumer.Open does not.
 type lockWatch struct {
 	run      *workRun
 	held     map[int64]*work // by sequence number

@@ -19,6 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// RabbitMQ 4.0 passes a reply-to on unchanged, and accepts it as an address if it has no slash. RabbitMQ 4.3 passes on
+// /queues/NAME, and does not accept a name alone. Both reject /queues/NAME unless NAME is fully percent-encoded.
 func amqp091Features() []feature {
 	fs := []feature{
 		{name: "AMQP 0-9-1 asks with its own queue, Go replies", run: func(t *testing.T, s *site) (d diff) {

@@ -3,6 +3,17 @@
 //
 // The same text can be valid in several forms: 53 is a decimal and a hex number, and the offsets of a
 // dump are hex digits. The right form is the one in which the bytes start like AMQP.
+//
+// # Details and limits
+//
+// Quotes around the bytes are ignored, and so are Markdown fences and lines that start with ";", "#", "// " or "$ ".
+// A text can be UTF-8 or UTF-16, with or without a byte order mark, and with any line ends.
+//
+// jmswire joins a message that spans several frames, and skips frames of other kinds. An empty message needs its
+// transfer frame. If a trace truncates the payload, browse the queue instead.
+//
+// Several dumps in a file must each start at offset 0. These cannot be read: od -a, several formats of od at once, rows
+// of more than 4,096 characters, and * lines that expand beyond 16 MiB. With od -c, keep the offsets, or a row can be skipped.
 package pasted
 
 import (

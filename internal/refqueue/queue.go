@@ -5,8 +5,28 @@
 // each change, and at the time that [Queue.Advance] returns, it calls [Consumer.Next] for the
 // consumers that have credit.
 //
-// The caller also owns the storage, so the queue does no I/O. A broker with a store calls [Queue.Add]
-// for each new message, and after a restart for each stored one. [Options.Report] says what to write.
+// # On your own store
+//
+// The caller also owns the storage, so the queue does no I/O:
+//
+//  1. When a message arrives, call [Queue.Check], and give the message an id and its time of arrival. The messages of a
+//     transaction wait for its commit.
+//  2. If Header.JMSDeliveryMode says that it is persistent, write it. Keep any other message in memory, by its id.
+//  3. Once it is on disk, accept the producer's transfer, and call [Queue.Add]. To keep the body out of memory, add only
+//     the result of [Head].
+//  4. For each [Delivery], read the message by its ID, and send the result of WithBody. Selectors need no read.
+//  5. Collect the events of [Options.Report]. Failed adds 1 to the record's Failures, and every other event deletes the record.
+//  6. At the event Rejected, also add the message to a dead-letter queue that has KeepsExpired set. Keep its Arrived, or a
+//     relative delay starts again, and set Failures to 0.
+//  7. After a restart, add the stored records again, oldest first, with Acquired set.
+//
+// Write events and new records in batches, in order, and each batch as a whole. Then a commit or a move to the dead letters
+// is complete or absent after a crash. Mind three more things:
+//
+//   - A pre-settled message is Consumed before Next returns, so a failed read would lose it. Attach such a link without
+//     PreSettled, and settle each message yourself once you have read it.
+//   - If you add a message before it is on disk, a consumer can get it at once, so keep its body at hand.
+//   - If a write fails, the queue is ahead of the store. Close its links, and build it again from the store.
 package refqueue
 
 import (

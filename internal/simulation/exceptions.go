@@ -1,7 +1,7 @@
 package simulation
 
-// An exception is the name of a limit in docs/known-limits.md, which allows what a rule would otherwise
-// forbid. A test checks that each name exists there. One limit can be an exception to several rules.
+// An exception is the name of a limit in docs/known-limits.md, or of an anchor in a guide. It allows what a rule
+// would otherwise forbid. A test checks that each name exists there. One limit can be an exception to several rules.
 type exception string
 
 const (

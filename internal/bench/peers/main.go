@@ -1,5 +1,5 @@
 // Peers compares the mapping with other implementations in paired rounds, and prints the tables of
-// docs/performance.md. Run it with make bench-peers, which compiles the Java side first.
+// internal/bench/README.md. Run it with make bench-peers, which compiles the Java side first.
 // ../README.md describes the method.
 package main
 

@@ -1,6 +1,6 @@
 package main
 
-// tables returns the tables of the mapping, in the order of docs/performance.md.
+// tables returns the tables of the mapping, in the order of internal/bench/README.md.
 func tables() []table { return []table{messages(), ids(), selectors(), groups()} }
 
 // ours returns this module's side of an operation in internal/bench.

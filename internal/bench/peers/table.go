@@ -7,7 +7,7 @@ import (
 	"github.com/amqpjms/amqpjms/internal/bench/paired"
 )
 
-// A table is a table of docs/performance.md.
+// A table is a table of internal/bench/README.md.
 type table struct {
 	head        []string
 	allocations bool // whether a column of allocations follows each of our times

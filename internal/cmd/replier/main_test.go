@@ -16,14 +16,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// README.md contains this program unchanged.
+// README.md contains the function serve unchanged.
 func TestReadmeShowsProgram(t *testing.T) {
 	readme, err := os.ReadFile("../../../README.md")
 	require.NoError(t, err)
 	source, err := os.ReadFile("main.go")
 	require.NoError(t, err)
-	_, program, _ := strings.Cut(string(source), "package main")
-	require.True(t, strings.Contains(string(readme), "```go\npackage main"+program+"```\n"), "README.md differs from main.go")
+	_, program, _ := strings.Cut(string(source), "// serve answers")
+	require.True(t, strings.Contains(string(readme), "```go\n// serve answers"+program+"```\n"), "README.md differs from main.go")
 }
 
 // The request is case reply-to-temporary-queue of testdata/qpid-jms-send.
