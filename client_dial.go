@@ -459,7 +459,7 @@ func confirm(ctx context.Context, conn *amqp.Conn) (time.Duration, error) {
 		briefly, cancel := context.WithTimeout(ctx, cleanupPause+2*begun.Sub(start))
 		defer cancel()
 		err = session.Close(briefly)
-		if briefly.Err() != nil { // the answer to the begin is proof enough
+		if briefly.Err() != nil { // the begin was answered; the channel stays taken, but go-amqp allows one more than MaxSessions
 			err = ctx.Err()
 		}
 	} else {

@@ -83,6 +83,12 @@ func (p *Peer) answersEveryDrain() bool {
 	return p.Product == productRabbitMQ || p.Product == productBrokerJ
 }
 
+// needsCreditToDrain reports whether the peer delivers all pre-settled messages that have left its queue, and says
+// when it has, only if a drain leaves the link its credit.
+func (p *Peer) needsCreditToDrain() bool {
+	return p.Product == productArtemis || p.Product == productActiveMQ || p.Product == productRabbitMQ3
+}
+
 // drainsWhenFull reports whether the peer drains a sender when a full address rejects a message. If the sender
 // gave up its credit, further sends would wait until there is room. With that credit, they get the rejection at
 // once.

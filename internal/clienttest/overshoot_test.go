@@ -80,15 +80,38 @@ func TestPreSettledStopLetsClassicUseNewCredit(t *testing.T) {
 	})
 }
 
-func TestPreSettledStopDoesNotWaitForATrickle(t *testing.T) {
+func TestPreSettledStopLeavesArtemisItsCredit(t *testing.T) {
+	withScriptedPeer(t, func(t *testing.T, p *scriptedPeer) {
+		p.product = namedArtemis
+		p.dial()
+		ctx, stop := context.WithCancel(p.ctx)
+		done := inBackground(func() error {
+			return p.Consume(ctx, preSettledQueue(), &amqpjms.ConsumeOptions{Held: 10}, func(context.Context, amqpjms.View) error { return nil })
+		})
+		stop()
+		limit, answer := p.awaitDrain(0)
+		require.EqualValues(t, 10, limit)
+		time.Sleep(time.Second)
+		require.Empty(t, done)
+		p.say(0, answer)
+		require.NoError(t, <-done)
+	})
+}
+
+func TestPreSettledStopEndsSoonUnderATrickle(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.broker.Product = namedClassic
 		g.dial()
 		g.consume(preSettledQueue(), nil, nil)
 		time.Sleep(time.Second)
 		g.publish("queue://q", "a")
-		require.NoError(t, g.Close(g.within(50*time.Millisecond)))
-		require.Equal(t, "a", g.handled.String())
+		closed := inBackground(func() error { return g.Close(g.within(time.Second)) })
+		for range 99 {
+			time.Sleep(20 * time.Millisecond)
+			g.publish("queue://q", "a")
+		}
+		require.NoError(t, <-closed)
+		require.Equal(t, 100, len(g.calls())+len(g.stored("queue://q")))
 	})
 }
 
@@ -96,7 +119,7 @@ func TestJobEndsBetweenTheMessagesOfATrickle(t *testing.T) {
 	withRigs(t, map[string]amqpjms.Consumer{"unsettled": fromQueue("q"), "pre-settled": preSettledQueue()}, func(t *testing.T, g *rig, from amqpjms.Consumer) {
 		g.options.Peer = amqpjms.RabbitMQ3()
 		g.dial()
-		done := g.consume(from, &amqpjms.ConsumeOptions{UntilEmpty: true}, nil)
+		done := g.consume(from, &amqpjms.ConsumeOptions{UntilEmpty: true, Held: 1}, nil)
 		for range 4 {
 			g.publish("/amq/queue/q", "a")
 			time.Sleep(400 * time.Millisecond)

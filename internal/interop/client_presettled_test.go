@@ -10,6 +10,7 @@ import (
 
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/testsize"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -61,4 +62,27 @@ func losesNoPreSettledMessage(t *testing.T, s *site, q node) {
 			}
 		})
 	}
+	t.Run("stop as a burst begins", func(t *testing.T) {
+		c, direct := s.service(t), s.service(t)
+		for round := range testsize.Pick(2, 20) {
+			in := c.mailbox(t, amqpjms.Consumer{Destination: q.destination, PreSettled: true})
+			time.Sleep(time.Second) // so that the credit is not new
+			_, ms := oneGroup(count)
+			var sending sync.WaitGroup
+			sending.Go(func() {
+				_, err := direct.SendAll(patiently(t), amqpjms.Producer{Destination: q.destination, Mode: amqpjms.NonPersistent}, ms)
+				assert.NoError(t, err)
+			})
+			in.next(t)
+			in.stop()
+			sending.Wait()
+			direct.send(t, amqpjms.Producer{Destination: q.destination, Mode: amqpjms.NonPersistent}, amqpjms.NewText("end"))
+			got, rest := 1+len(in.views), direct.mailbox(t, q.consumer())
+			for textIn(rest.next(t)) != "end" {
+				got++
+			}
+			rest.stop()
+			require.Equal(t, count, got, "messages in round %d", round)
+		}
+	})
 }

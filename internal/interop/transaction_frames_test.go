@@ -19,10 +19,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Patterns for the bodies of frames in a frameLog.
+// Patterns for the bodies of frames in a frameLog. The bound keeps them from searching whole messages, which takes seconds.
 const (
-	declareFrame   = "005314.*005377005331"
-	dischargeFrame = "005314.*005377005332"
+	declareFrame   = "005314.{0,200}005377005331"
+	dischargeFrame = "005314.{0,200}005377005332"
 )
 
 // A frameLog has a line for each frame through a proxy: its sender, and its body in hex.
