@@ -104,7 +104,7 @@ jvm:
 	mvn -q -f internal/bench/java/pom.xml compile
 
 # A broker that runs until its standard input ends or Ctrl-C, and a JMS application that sends
-# requests to the program in README.md.
+# requests to internal/cmd/replier.
 try = java -Dorg.slf4j.simpleLogger.defaultLogLevel=warn -cp 'internal/interop/java/target/classes:internal/interop/java/target/lib/*'
 
 broker: interop-java

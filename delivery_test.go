@@ -23,7 +23,7 @@ import (
 // (AMQ-8320). Each fixture in testdata is a message that Qpid JMS has sent or received. Times are in milliseconds
 // since 1970, and "wire" is all that the fixture's message says of a delay.
 //
-// These tests in internal/interop have the clauses that need a broker:
+// These tests in internal/interop show the parts of the rule that need a broker:
 //
 //   - TestClientServesDelay: the broker holds the message back.
 //   - TestClientRefusesIgnoredDelay: a send fails if the broker's scheduler is off.
@@ -72,7 +72,7 @@ func TestDeliveryDelay(t *testing.T) {
 			step: producerSends{to: Artemis(), messageHas: 4102444800_000, delay: 0, deliveryTime: 1796053107_183},
 		},
 		{
-			rule:      "if a peer delays by a property, the property is read as the delay, and hidden",
+			rule:      "if a peer delays by a property, the property is read as the delay, and hidden from the application",
 			fixture:   "qpid-jms-send/property-name-amq-scheduled-delay",
 			timestamp: 1798128132_444, wire: delayEntries{"AMQ_SCHEDULED_DELAY": 1000},
 			step: consumerReads{form: DelayProperty, at: 1798128999_000, deliveryTime: 1798128133_444, seesProperty: false},
@@ -115,11 +115,12 @@ func delayEntriesOf(m *amqp.Message) delayEntries {
 	return entries
 }
 
-// producerSends repeats the fixture's send, which must say the same of a delay.
+// producerSends repeats the fixture's send, and must write the same delay as Qpid JMS.
 type producerSends struct {
-	to                       Peer
-	delay                    time.Duration
-	messageHas, deliveryTime int64
+	to           Peer
+	delay        time.Duration
+	messageHas   int64 // a delivery time that the message has before the send
+	deliveryTime int64
 }
 
 func (s producerSends) check(t *testing.T, c golden.Case) {
@@ -154,7 +155,7 @@ func (s producerFails) check(t *testing.T, c golden.Case) {
 	require.ErrorIs(t, err, s.err)
 }
 
-// consumerReads receives the fixture's message from a peer with a form of delay.
+// consumerReads receives the fixture's message from a broker that takes delays in a certain form.
 type consumerReads struct {
 	form             DelayForm
 	at, deliveryTime int64

@@ -164,6 +164,9 @@ func kindOfWords(words string) DestinationKind {
 // 0-9-1 clients, and addresses of RabbitMQ 3. There a topic whose name starts with /exchanges/ is the
 // address of an exchange. An unknown kind, a missing name and invalid UTF-8 are errors, of type
 // *[ValueError].
+//
+// So a key of amq.topic that starts with /exchanges/ needs d.Address. If a JMS sender has called an
+// exchange a queue, send to the received destination itself, or to the topic of its name.
 func (p Peer) Address(d Destination) (string, error) {
 	switch {
 	case d.IsZero():

@@ -21,9 +21,10 @@ import (
 //	open c1      the consumer c1 attaches, without credit; with "copy", it only browses
 //	credit c1 2  c1 asks for 2 more messages, and waits for those that it cannot get yet
 //	accept c1 1  c1 settles message 1; after "release", the message returns to the queue instead
-//	count 1      the message has had 1 failed delivery
 //
-// Groups must do what a column says. So must the trace of Qpid Broker-J in testdata/broker-j-groups that the row
+// "c2 gets 1 count 1, 3" means that c2 gets message 1, which has had one failed delivery, and then message 3.
+//
+// The type Groups must do what a column says. So must the trace of Qpid Broker-J in testdata/broker-j-groups that the row
 // names for that column. Broker-J calls assigned groups "standard". A column without a trace follows from the rule.
 //
 // The rows "groups" of TestInterop in internal/interop compare Groups with live brokers.
@@ -127,7 +128,7 @@ func TestGroupStrategies(t *testing.T) {
 				accept c2 3         |                                 |`,
 		},
 		{
-			rule:     "in a priority queue, a message overtakes others of its assigned group, but goes to the same consumer",
+			rule:     "in a priority queue, a message overtakes others of its group, but goes to the same consumer",
 			assigned: "standard-priority-queue-higher-priority-same-group-overtakes",
 			steps: `
 				step                           | assigned  | shared

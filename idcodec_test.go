@@ -26,14 +26,15 @@ import (
 // JMSMessageID must start with "ID:". A JMSCorrelationID may be any string of the application.
 //
 // A row names two fixtures. In that of testdata/qpid-jms-receive, Qpid JMS has read the value as message-id and as
-// correlation-id. In that of testdata/qpid-jms-send, it has sent the JMS string back as a correlation id.
+// correlation-id. In that of testdata/qpid-jms-send, it has sent the value back as a correlation id. In a
+// fixture "reply-to-…" the application had set the row's messageID for that, and in the other its correlationID.
 //
 // The rows of internal/interop/ids_test.go pass each type of id through live brokers.
 func TestIDPrefixes(t *testing.T) {
 	for _, row := range []struct {
 		rule, read, sent         string
 		value                    any    // on the wire
-		messageID, correlationID string // in JMS; each stands for the value again
+		messageID, correlationID string // in JMS; ParseID turns either back into the value
 	}{
 		{
 			rule: "a string that starts with ID: stays as it is",
@@ -78,14 +79,14 @@ func TestIDPrefixes(t *testing.T) {
 			correlationID: "42",
 		},
 		{
-			rule: "a string that looks like another type is marked as a string",
+			rule: "a string that looks like another type gets the prefix of a string",
 			read: "id-string-id-amqp-uuid-not-a-uuid", sent: "reply-to-message-id-string-id-amqp-uuid-not-a-uuid",
 			value:         "ID:AMQP_UUID:not-a-uuid",
 			messageID:     "ID:AMQP_STRING:ID:AMQP_UUID:not-a-uuid",
 			correlationID: "ID:AMQP_STRING:ID:AMQP_UUID:not-a-uuid",
 		},
 		{
-			rule: "an unknown prefix means nothing, and needs no mark",
+			rule: "an unknown prefix is ordinary text",
 			read: "id-string-id-amqp-unknown-type", sent: "reply-to-message-id-string-id-amqp-unknown-type",
 			value:         "ID:AMQP_UNKNOWN:x",
 			messageID:     "ID:AMQP_UNKNOWN:x",
@@ -93,7 +94,7 @@ func TestIDPrefixes(t *testing.T) {
 		},
 	} {
 		t.Run(row.rule, func(t *testing.T) {
-			// From AMQP to JMS: first the fixture, as go-amqp and Qpid JMS read it, and then we.
+			// From AMQP to JMS. Qpid JMS has read the value as these strings, and so must a View.
 			read := fixture(t, "qpid-jms-receive/"+row.read)
 			require.Equal(t, &amqp.MessageProperties{MessageID: row.value, CorrelationID: row.value}, must(unmarshal(read.Wire())).Properties)
 			require.Equal(t, row.messageID, recordedValue[string](read, "JMSMessageID"))
@@ -102,7 +103,8 @@ func TestIDPrefixes(t *testing.T) {
 			require.Equal(t, row.messageID, must(v.MessageID()).JMSMessageID())
 			require.Equal(t, row.correlationID, must(v.CorrelationID()).JMSCorrelationID())
 
-			// And back. The string alone says what it is, so no annotation marks an application's own id.
+			// From JMS to AMQP. The lack of "ID:" is enough to tell an application's own id, so no sender
+			// needs the annotation x-opt-app-correlation-id to say so.
 			sendsValue := func(who string, message []byte) {
 				m := must(unmarshal(message))
 				require.Equal(t, row.value, m.Properties.CorrelationID, who)

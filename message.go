@@ -478,7 +478,7 @@ func (p *Producer) newID() ID {
 // annotations that are null. Delivery annotations stay: remove them before resending a received message.
 //
 // Of a converted message, Apply removes OpenWire's __HDR_ properties and STOMP's content-length if they
-// no longer fit the id or the body. See docs/java-clients.md for the rules.
+// no longer fit the id or the body. See docs/java-clients.md.
 //
 // The error, a *[ValueError], is for a delay that the peer does not support, a body of mixed
 // sections, and values that go-amqp cannot write or would change: invalid text, more than 100 nested

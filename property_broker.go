@@ -103,7 +103,8 @@ type traces struct {
 func (t traces) history(to *Peer, delayed bool) history {
 	h := wasDelivered
 	// Classic's job ids are message ids. Other values are the application's, and stay unless they
-	// would cancel a delay.
+	// would cancel a delay. By its source, Classic's native transformer delivers an AMQP message without
+	// a job id, so that message's schedule stays.
 	if job := t.job(); job.Exists() {
 		if id, _ := job.Text(); strings.HasPrefix(id.v, idPrefix) || delayed && to.skipsKnownJobs() {
 			h |= wasScheduled

@@ -83,7 +83,8 @@ func (q *Queue) Discard(id uint64) bool {
 }
 
 // Delete deletes the queue and its messages, with the next batch. Its consumers get no more, and its name then
-// stands for a new queue.
+// stands for a new queue. If one of its pages is damaged, that batch fails and stops the Store, even after Discard. Empty
+// such a queue instead.
 func (q *Queue) Delete() {
 	q.store.mu.Lock()
 	defer q.store.mu.Unlock()

@@ -1,4 +1,4 @@
-// Replier answers the requests of a JMS application. It is the program in README.
+// Replier answers the requests of a JMS application. README.md shows its function serve.
 package main
 
 import (
