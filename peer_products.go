@@ -83,8 +83,8 @@ func (p *Peer) answersEveryDrain() bool {
 	return p.Product == productRabbitMQ || p.Product == productBrokerJ
 }
 
-// needsCreditToDrain reports whether the peer delivers all pre-settled messages that have left its queue, and says
-// when it has, only if a drain leaves the link its credit.
+// needsCreditToDrain reports whether the peer loses pre-settled messages that are between its queue and the link when
+// the credit ends. A stop must let the peer finish, and then drain with the credit that is left, which gets an answer.
 func (p *Peer) needsCreditToDrain() bool {
 	return p.Product == productArtemis || p.Product == productActiveMQ || p.Product == productRabbitMQ3
 }
