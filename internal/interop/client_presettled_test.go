@@ -62,6 +62,11 @@ func losesNoPreSettledMessage(t *testing.T, s *site, q node) {
 			}
 		})
 	}
+	// Artemis can end the credit of a drain while it hands a new message to the link, and no frame shows that. It is
+	// part of the known limit pre-settled-loss.
+	if s.broker.product == artemis().product {
+		return
+	}
 	t.Run("stop as a burst begins", func(t *testing.T) {
 		c, direct := s.service(t), s.service(t)
 		for round := range testsize.Pick(2, 20) {
