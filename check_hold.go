@@ -13,8 +13,8 @@ import (
 //
 // A schedule that the broker ignores passes if the message may be held anyway: by RabbitMQ's plugin, by Broker-J's own
 // annotation, or by a delay in the form that the Peer names, which the Client trusts with AssumeScheduler.
-// Forward refuses a schedule only at Classic. Check assumes
-// that a scheduler runs. It takes JMSTimestamp for the present, so without one it reports even a past _AMQ_SCHED_DELIVERY.
+// Forward refuses a schedule only at Classic. Check assumes that a scheduler runs. It takes JMSTimestamp for the
+// present, so without one it reports even a past _AMQ_SCHED_DELIVERY.
 
 // A timing says when a peer would deliver a message. Of two that are not due, the greater is the safer.
 type timing uint8

@@ -102,6 +102,8 @@ type Client struct {
 	life, consuming context.Context
 	end             context.CancelCauseFunc
 	stopConsuming   func()
+	patient         context.Context // ends when half of the time for Close is used up
+	hurry           func()
 	consumers       sync.WaitGroup // calls of Consume
 	maintainer      sync.WaitGroup
 
@@ -153,6 +155,7 @@ func Dial(ctx context.Context, url string, o *ClientOptions) (*Client, error) {
 	}
 	c.life, c.end = context.WithCancelCause(context.Background())
 	c.consuming, c.stopConsuming = context.WithCancel(c.life)
+	c.patient, c.hurry = context.WithCancel(c.life)
 	c.maintainer.Go(c.maintain)
 	return c, nil
 }
@@ -247,6 +250,9 @@ func (c *Client) Peer() Peer { return c.last().peer }
 // subscriptions stay. If ctx ends first, Close cuts the connection and returns ctx.Err(). Later calls
 // of other methods return an error that matches net.ErrClosed. A handler must not wait for Close.
 func (c *Client) Close(ctx context.Context) error {
+	if deadline, ok := ctx.Deadline(); ok {
+		defer time.AfterFunc(time.Until(deadline)/2, c.hurry).Stop()
+	}
 	c.mu.Lock() // so that no consumer is added after this
 	c.stopConsuming()
 	c.mu.Unlock()

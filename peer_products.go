@@ -84,7 +84,7 @@ func (p *Peer) answersEveryDrain() bool {
 }
 
 // needsCreditToDrain reports whether the peer loses pre-settled messages that are between its queue and the link when
-// the credit ends. A stop must let the peer finish, and then drain with the credit that is left, which gets an answer.
+// the credit ends. A stop therefore drains with the credit that is left, which also gets an answer.
 func (p *Peer) needsCreditToDrain() bool {
 	return p.Product == productArtemis || p.Product == productActiveMQ || p.Product == productRabbitMQ3
 }

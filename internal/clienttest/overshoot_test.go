@@ -89,6 +89,7 @@ func TestPreSettledStopLeavesArtemisItsCredit(t *testing.T) {
 			return p.Consume(ctx, preSettledQueue(), &amqpjms.ConsumeOptions{Held: 10}, func(context.Context, amqpjms.View) error { return nil })
 		})
 		stop()
+		require.Len(t, p.heard(codeFlow), 2, "it drains at once")
 		limit, answer := p.awaitDrain(0)
 		require.EqualValues(t, 10, limit)
 		time.Sleep(time.Second)
@@ -105,13 +106,24 @@ func TestPreSettledStopEndsSoonUnderATrickle(t *testing.T) {
 		g.consume(preSettledQueue(), nil, nil)
 		time.Sleep(time.Second)
 		g.publish("queue://q", "a")
-		closed := inBackground(func() error { return g.Close(g.within(time.Second)) })
+		closed := inBackground(func() error { return g.Close(t.Context()) })
 		for range 99 {
 			time.Sleep(20 * time.Millisecond)
 			g.publish("queue://q", "a")
 		}
+		require.Len(t, closed, 1)
 		require.NoError(t, <-closed)
 		require.Equal(t, 100, len(g.calls())+len(g.stored("queue://q")))
+	})
+}
+
+func TestPreSettledStopKeepsToTheDeadlineOfClose(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Product = namedClassic
+		g.dial()
+		done := g.consume(preSettledQueue(), nil, nil)
+		require.NoError(t, g.Close(g.within(100*time.Millisecond)))
+		require.NoError(t, <-done)
 	})
 }
 

@@ -1,6 +1,6 @@
 // Peers compares the mapping with other implementations in paired rounds, and prints the tables of
-// internal/bench/README.md. Run it with make bench-peers, which compiles the Java side first.
-// ../README.md describes the method.
+// ../README.md, which also describes the method. Run it with make bench-peers,
+// which compiles the Java side first.
 package main
 
 import (
