@@ -614,7 +614,8 @@ func TestPeers(t *testing.T) {
 			"message-id RabbitMQ: ulong: AMQP 0-9-1 clients get it as text",
 			"body RabbitMQ: no section: ends the session (4.0) or the link (4.3)",
 		},
-		"rabbitmq3": {"message-id RabbitMQ 3: ulong: AMQP 0-9-1 clients get it as text"},
+		"rabbitmq3": {"message-id RabbitMQ 3: ulong: AMQP 0-9-1 clients get it as text\n" +
+			"message-id RabbitMQ 3: a ulong: ends the sender's link, session or connection (at a queue of 3.13, or a stream of 3.10)"},
 		"service-bus": {
 			"message-id Azure Service Bus: ulong: the Go SDK shows no id, a reply through the Java SDK has its text",
 		},
@@ -627,7 +628,7 @@ func TestPeers(t *testing.T) {
 	all, _ := shown(t, 0, in)
 	require.Contains(t, all, "message-id RabbitMQ, RabbitMQ 3: ulong: AMQP 0-9-1 clients get it as text")
 	_, out, _ := jmswire(in, "inspect", "-json")
-	require.Len(t, read(t, out).Problems, 5)
+	require.Len(t, read(t, out).Problems, 6)
 }
 
 // If the body is malformed, inspect shows the rest.
