@@ -7,10 +7,13 @@ COUNTS ?= 6
 SEEDS  ?= 20000
 FIRST  ?= 1
 
+# The releases that make compare runs: 83d826b and each later one.
+RELEASES ?= 83d826b
+
 # -race needs a supported platform, cgo and a C compiler.
 race = $(shell $(GO) list -race unsafe >/dev/null 2>&1 && set -- $$($(GO) env CC) && command -v "$$1" >/dev/null && echo -race)
 
-.PHONY: demo test test-store bench-store race test-long simulate staticcheck compatible format vet build unit fuzz lint bench bench-peers bench-client jvm broker ask interop-java interop interop-old interop-rabbitmq interop-clusters interop-ledger interop-workers
+.PHONY: demo test test-store bench-store race test-long simulate staticcheck compatible compare format vet build unit fuzz lint bench bench-peers bench-client jvm broker ask interop-java interop interop-old interop-rabbitmq interop-clusters interop-ledger interop-workers
 
 demo:
 	@$(GO) run ./internal/cmd/jmswire demo
@@ -31,7 +34,7 @@ format:
 	@files=$$(gofmt -l .) && test -z "$$files" || { echo "needs gofmt: $$files"; exit 1; }
 
 vet:
-	$(GO) vet -tags interop ./...
+	$(GO) vet -tags interop,programs ./...
 
 # 32-bit ints, big-endian bytes, and systems other than Linux.
 platforms = linux/386 linux/s390x windows/amd64 darwin/arm64 js/wasm
@@ -65,6 +68,11 @@ fuzz:
 
 staticcheck compatible:
 	@GO=$(GO) .ci/$@
+
+compatible: compare
+
+compare:
+	@$(GO) run ./internal/compatible/compare $(RELEASES)
 
 lint: staticcheck
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.9.0 ./...
