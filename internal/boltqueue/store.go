@@ -52,8 +52,9 @@ type Config struct {
 	Bolt *bolt.Options
 
 	// MaxBytes, if it is positive, refuses a message with [ErrFull] if the file would then have more bytes in use.
-	// bbolt needs room even to delete, so the disk, and Bolt.MaxSize if it is set, must have four times MaxBytes and
-	// 1 MiB more. A message's head counts twice, and even an empty queue takes a page of 4 kB until it is deleted.
+	// bbolt needs room even to delete, so the disk, and Bolt.MaxSize if it is set, usually need four times MaxBytes and
+	// 1 MiB more. They can need more if single messages take a large share of MaxBytes, while others stay for long.
+	// A message's head counts twice, and even an empty queue takes a page of 4 kB until it is deleted.
 	//
 	// Outcomes, dead letters and messages that cannot reach the file are never refused. Messages in memory do not
 	// count, so a Temporary queue with DeadLetters needs further disk for its whole backlog.

@@ -541,3 +541,16 @@ func TestFormat1(t *testing.T) {
 	d, _ = c.Next(now())
 	require.EqualValues(t, 10, d.ID)
 }
+
+// Commit waits only for the disk of its own Store.
+func TestTransactionRefusesAnotherStore(t *testing.T) {
+	own, other := newRig(t), newRig(t, "held")
+	c := must(other.Queue("q").Attach(amqpjms.Link{}))
+	d, _ := c.Next(now())
+	tx := own.Begin()
+	assert.ErrorContains(t, tx.Send(other.Queue("q"), message("sent", true), now()), `queue "q" belongs to another Store`)
+	assert.False(t, tx.Accept(c, d.Ref))
+	require.NoError(t, tx.Commit())
+	assert.True(t, c.Settle(d.Ref, amqpjms.Accepted), "the consumer still holds its message")
+	assert.Zero(t, other.Queue("q").Len())
+}
