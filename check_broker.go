@@ -98,6 +98,14 @@ type finding struct {
 	part
 }
 
+// advice returns the remedy, and another for an annotation, which a broker may have added to a received message.
+func (f *finding) advice() string {
+	if f.part.in == inAnnotation && f.key.typ() == wire.Symbol {
+		return f.remedy + "; in a received message, a Change can remove the annotation (see docs/resending.md)"
+	}
+	return f.remedy
+}
+
 // findings returns the parts of a message that the peer's product cannot take, if it is sent at a time in
 // milliseconds. It allocates nothing for an ordinary message.
 func (m *RawMessage) findings(peer *Peer, now int64) (found []finding) {

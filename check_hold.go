@@ -111,7 +111,7 @@ func (h hold) refusal(p *Peer, advice string) error {
 // refusal returns the error for a message with the fault. If the message is delayed, the peer cannot support that.
 func (f *finding) refusal(p *Peer, delayed bool) error {
 	what, name := f.place()
-	why := "at " + p.Product + ", " + f.effect + "; " + f.remedy
+	why := "at " + p.Product + ", " + f.effect + "; " + f.advice()
 	if delayed {
 		return &ValueError{What: what, Value: name, Err: ErrUnsupported.because(why)}
 	}

@@ -71,7 +71,26 @@ func (k *connection) compose(dst []byte, p Producer, m *Message, now time.Time, 
 	if err != nil {
 		return dst, Stamp{}, withConvertedTypes(err)
 	}
+	if own.dropsGroup() {
+		k.warnOnce(p.Destination, "amqpjms: a Value named JMSXGroupID is sent as an application property, so the message has no group: "+
+			"set Message.GroupID, or copy a message with View.Parts")
+	}
 	return b, s, nil
+}
+
+// dropsGroup reports whether a valid message has no group, although one of its properties was meant to set it.
+// Every Value is written as an application property, which is right only for one that was received as such.
+func (m *Message) dropsGroup() bool {
+	for i := range m.Properties {
+		if m.Properties[i].Name != "JMSXGroupID" {
+			continue
+		}
+		if v, ok := m.Properties[i].Value.(Value); ok && !v.IsNull() && !v.isReceivedEntry() {
+			fields, _ := m.withFields()
+			return !fields.GroupID.ok
+		}
+	}
+	return false
 }
 
 // writtenForm returns the form in which the Client writes the delay of a stamp. Without a delay that is DelayUnset,
@@ -128,7 +147,7 @@ func (k *connection) checkFaults(m *RawMessage, h hold, s sending) error {
 	for _, f := range found {
 		if _, warned := k.warnedOfFaults.LoadOrStore(f.fault, nil); !warned {
 			what, name := f.place()
-			k.log.Warn("amqpjms: the broker may mistreat a message, which is sent all the same: "+f.effect+"; "+f.remedy,
+			k.log.Warn("amqpjms: the broker may mistreat a message, which is sent all the same: "+f.effect+"; "+f.advice(),
 				"address", k.address, "product", k.detected.Product, "destination", quoteDestination(s.to), "part", what+" "+name)
 		}
 	}

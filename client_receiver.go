@@ -19,6 +19,7 @@ import (
 type clientReceiver struct {
 	OpenConsumer
 	transport *transport.Link
+	filters   []amqp.LinkFilter // that the attach has asked for
 }
 
 // follow takes over the messages of the link that go-amqp has attached.
@@ -29,6 +30,18 @@ func (r *clientReceiver) follow(k *connection, options *amqp.ReceiverOptions) {
 		r.transport.Watch(options.OnDeliveryStateChanged)
 	}
 	k.spawn(&k.goroutines, follow)
+}
+
+// ignoredFilters returns the names of the filters that the peer's attach leaves out [amqp 3.5.3]. It skips a stream's
+// offset, which the Client also sends to queues, and a null value, whose echo go-amqp does not show.
+func (r *clientReceiver) ignoredFilters() (names []string) {
+	for name, value := range goamqp.FilterValues(r.filters) {
+		if name != filterStreamOffset && !ValueOf(name, value).IsNull() && r.Receiver.LinkSourceFilterValue(name) == nil {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 func (r *clientReceiver) prefetched() *work {
@@ -133,7 +146,7 @@ func (k *connection) receive(ctx context.Context, use throttle.Use, from Consume
 		return nil, nil, err
 	}
 	k.trimSenders()
-	o := &clientReceiver{OpenConsumer: OpenConsumer{Destination: from.Destination, durable: from.Durable}}
+	o := &clientReceiver{OpenConsumer: OpenConsumer{Destination: from.Destination, durable: from.Durable}, filters: options.Filters}
 	wanted, cancel := context.WithCancel(k.ctx)
 	attached, left := make(chan error, 2), make(chan struct{})
 	k.spawn(&k.goroutines, func() {

@@ -38,3 +38,26 @@ func ExampleClient_Consume_stream() {
 		log.Print(err)
 	}
 }
+
+// RabbitMQ 4.2 filters a stream by a condition on the messages' properties.
+func ExampleClient_Consume_streamFilter() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stop()
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(context.Background())
+
+	options := &amqpjms.ConsumeOptions{Link: func(o *amqp.ReceiverOptions) {
+		o.Filters = append(o.Filters, amqp.NewLinkFilter("sql-filter", 0x120, "n >= 7 AND n <= 9"))
+	}}
+	events := amqpjms.Consumer{Destination: amqpjms.Queue.Named("events")}
+	err = client.Consume(ctx, events, options, func(ctx context.Context, v amqpjms.View) error {
+		log.Println(v.Property("n").Long())
+		return nil
+	})
+	if err != nil {
+		log.Print(err)
+	}
+}

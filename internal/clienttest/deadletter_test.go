@@ -9,6 +9,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/stretchr/testify/require"
 )
 
@@ -83,5 +84,40 @@ func TestClientCarriesWhatGoAMQPCannotDecode(t *testing.T) {
 			require.NoError(t, g.Forward(t.Context(), amqpjms.Queue.Named("out"), kept[i]))
 			require.Regexp(t, body+"$", hex.EncodeToString(g.broker.Messages("out")[i]))
 		}
+	})
+}
+
+func TestLogSaysWhatFollowsAFailedDeadLetter(t *testing.T) {
+	type row struct {
+		from        amqpjms.Consumer
+		event, want string
+	}
+	preSettled := amqpjms.Consumer{Destination: amqpjms.Queue.Named("q"), PreSettled: true}
+	withRigs(t, map[string]row{
+		"still running":           {fromQueue("q"), "", "will retry"},
+		"cut":                     {fromQueue("q"), "cut", "the message returns to the broker"},
+		"stop":                    {fromQueue("q"), "stop", "the message returns to the broker"},
+		"pre-settled, cut":        {preSettled, "cut", "the message is lost"},
+		"pre-settled, in Grace":   {preSettled, "stop", "will retry"},
+		"a plain subscriber, cut": {amqpjms.Consumer{Destination: amqpjms.Topic.Named("q")}, "cut", "the message is lost"},
+	}, func(t *testing.T, g *rig, r row) {
+		g.answer("dead", amqptest.Answer{Blocked: true})
+		g.dial()
+		ctx, stop := context.WithCancel(t.Context())
+		o := &amqpjms.ConsumeOptions{Attempts: 1, DeadLetter: amqpjms.Queue.Named("dead")}
+		ended := inBackground(func() error { return g.Consume(ctx, r.from, o, failFor("a", io.EOF)) })
+		g.publish("q", "a")
+		time.Sleep(10 * time.Second)
+		switch r.event {
+		case "cut":
+			g.crash()
+		case "stop":
+			stop()
+		}
+		time.Sleep(25 * time.Second)
+		logged := g.logs.String()
+		stop()
+		<-ended
+		require.Contains(t, logged, `level=ERROR msg="amqpjms: cannot move a message to the dead-letter queue, `+r.want)
 	})
 }

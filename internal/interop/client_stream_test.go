@@ -4,6 +4,8 @@ package interop
 
 import (
 	"context"
+	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -51,5 +53,39 @@ func TestUntilEmptyDoesNotWaitForTheLostLinkOfAStream(t *testing.T) {
 		}))
 		require.Equal(t, []string{"a", "b", "c"}, handled)
 		require.Positive(t, c.Status().Reconnects)
+	})
+}
+
+func TestStreamFilterWorksOrIsLogged(t *testing.T) {
+	onRabbitMQ(t, func(t *testing.T, s *site) {
+		stream, sender := s.typed(t, "stream", "stream"), s.service(t)
+		for n := 6; n <= 10; n++ {
+			m := amqpjms.NewText(strconv.Itoa(n))
+			m.Properties = []amqpjms.Entry{{Name: "n", Value: n}}
+			sender.send(t, stream.producer(), m)
+		}
+		for _, tt := range []struct {
+			name     string
+			filter   amqp.LinkFilter
+			first    string
+			warnings int
+		}{
+			{"SQL", amqp.NewLinkFilter("sql-filter", 0x120, "n >= 7 AND n <= 9"), "7", 0},
+			{"properties", amqp.NewLinkFilter("amqp:application-properties-filter", 0, map[string]any{"n": int64(8)}), "8", 0},
+			{"unfiltered chunks", amqp.NewLinkFilter("rabbitmq:stream-match-unfiltered", 0, false), "6", 0},
+			{"SQL that RabbitMQ lacks", amqp.NewLinkFilter("sql-filter", 0x120, "n BETWEEN 7 AND 9"), "6", 1},
+			{"null", amqp.NewLinkFilter("unknown", 0, nil), "6", 0},
+		} {
+			t.Run(tt.name, func(t *testing.T) {
+				c, proxy := s.serviceBehind(t, withoutTaps)
+				in := c.start(t, stream.consumer(), amqpjms.ConsumeOptions{Link: func(o *amqp.ReceiverOptions) {
+					o.Filters = append(o.Filters, tt.filter, amqp.NewLinkFilter("rabbitmq:stream-offset-spec", 0, "first"))
+				}}, acceptAll).expect(t, tt.first)
+				proxy.cut()
+				in.attached(t, 2)
+				require.Equal(t, tt.warnings, strings.Count(c.log.tail(), "ignores a filter"))
+				require.Equal(t, tt.warnings, strings.Count(c.log.tail(), "sql-filter"))
+			})
+		}
 	})
 }

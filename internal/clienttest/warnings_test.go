@@ -1,0 +1,127 @@
+package clienttest
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/amqpjms/amqpjms/internal/wire"
+	"github.com/stretchr/testify/require"
+)
+
+const groupID, groupWarning = "JMSXGroupID", "set Message.GroupID, or copy a message with View.Parts"
+
+func bothViews(m *amqp.Message) map[string]amqpjms.View {
+	return map[string]amqpjms.View{"encoded": viewAsReceived(m), "decoded": amqpjms.Consumer{Peer: amqpjms.Artemis()}.View(m, time.Now())}
+}
+
+func TestCopyThatDropsItsGroupWarns(t *testing.T) {
+	group, queue := "g", "q"
+	for kind, v := range bothViews(&amqp.Message{Properties: &amqp.MessageProperties{GroupID: &group, ReplyTo: &queue}, Value: "a"}) {
+		m := amqpjms.NewText("copy")
+		for _, name := range must(v.PropertyNames()) {
+			m.Properties = append(m.Properties, amqpjms.Entry{Name: name, Value: v.Property(name)})
+		}
+		withRigs(t, map[string]func(*rig){
+			kind + "/Send":    func(g *rig) { must(g.Send(g.t.Context(), toQueue(queue), m)) },
+			kind + "/SendAll": func(g *rig) { must(g.SendAll(g.t.Context(), toQueue(queue), []*amqpjms.Message{m})) },
+			kind + "/Reply":   func(g *rig) { require.NoError(g.t, g.Reply(g.t.Context(), v, m)) },
+			kind + "/Request": func(g *rig) {
+				_, err := g.Request(g.within(time.Second), toQueue(queue), m)
+				require.ErrorIs(g.t, err, context.DeadlineExceeded)
+			},
+			kind + "/Tx.Send": func(g *rig) {
+				require.NoError(g.t, g.Transact(g.t.Context(), func(tx *amqpjms.Tx) error {
+					_, err := tx.Send(toQueue(queue), m)
+					return err
+				}))
+			},
+		}, func(t *testing.T, g *rig, send func(*rig)) {
+			g.dial()
+			for connection := 1; connection <= 2; connection++ {
+				send(g)
+				send(g)
+				require.Equal(t, connection, strings.Count(g.logs.String(), groupWarning))
+				g.broker.Cut()
+				time.Sleep(time.Minute)
+			}
+			sent := g.stored(queue)[0]
+			require.Nil(t, sent.Properties.GroupID)
+			require.Equal(t, group, sent.ApplicationProperties[groupID])
+		})
+	}
+}
+
+func TestOnlyADroppedGroupWarns(t *testing.T) {
+	type row struct {
+		values []any // of the properties named JMSXGroupID
+		group  amqpjms.Opt[string]
+		warns  bool
+	}
+	made := amqpjms.ValueOf(groupID, "g")
+	received := bothViews(&amqp.Message{ApplicationProperties: map[string]any{groupID: "g"}, Value: "a"})
+	withRigs(t, map[string]row{
+		"ValueOf":                        {values: []any{made}, warns: true},
+		"beside GroupID":                 {values: []any{made}, group: amqpjms.Some("g")},
+		"beside a string, which sets it": {values: []any{made, "g"}},
+		"a string":                       {values: []any{"g"}},
+		"absent":                         {values: []any{received["encoded"].Property(groupID)}},
+		"null":                           {values: []any{amqpjms.ValueOf(groupID, nil)}},
+		"encoded application property":   {values: []any{received["encoded"].ApplicationProperty(groupID)}},
+		"decoded application property":   {values: []any{received["decoded"].ApplicationProperty(groupID)}},
+	}, func(t *testing.T, g *rig, r row) {
+		g.dial()
+		m := &amqpjms.Message{GroupID: r.group}
+		for _, value := range r.values {
+			m.Properties = append(m.Properties, amqpjms.Entry{Name: groupID, Value: value})
+		}
+		must(g.Send(t.Context(), toQueue("q"), m))
+		require.Equal(t, r.warns, strings.Contains(g.logs.String(), groupWarning))
+	})
+	withRigs(t, received, func(t *testing.T, g *rig, v amqpjms.View) {
+		g.dial()
+		_, parts, err := v.Parts()
+		require.NoError(t, err)
+		must(g.Send(t.Context(), toQueue("q"), &parts))
+		require.NoError(t, g.Resend(t.Context(), amqpjms.Queue.Named("q"), v, nil))
+		require.NoError(t, g.Forward(t.Context(), amqpjms.Queue.Named("q"), v))
+		o := &amqpjms.ConsumeOptions{Limit: 3, DeadLetter: amqpjms.Queue.Named("dead")}
+		require.NoError(t, <-g.consume(fromQueue("q"), o, failFor("a", amqpjms.ErrPermanent)))
+		require.Len(t, g.stored("dead"), 3)
+		require.NotContains(t, g.logs.String(), groupWarning)
+	})
+}
+
+func TestIgnoredFilterWarnsOnlyAtRabbitMQ4(t *testing.T) {
+	type row struct {
+		product, version string
+		filter           amqp.LinkFilter
+		warnings         int // in two calls
+	}
+	sql := amqp.NewLinkFilter("sql-filter", 0x120, "n BETWEEN 7 AND 9")
+	withRigs(t, map[string]row{
+		"RabbitMQ 4":          {"RabbitMQ", "4.2.5", sql, 2},
+		"RabbitMQ 3":          {"RabbitMQ", "3.13.7", sql, 0},
+		"another product":     {"apache-activemq-artemis", "", sql, 0},
+		"chosen, not named":   {"", "", sql, 0},
+		"a stream's offset":   {"RabbitMQ", "4.2.5", amqp.NewLinkFilter("rabbitmq:stream-offset-spec", 0, "first"), 0},
+		"a value that is nil": {"RabbitMQ", "4.2.5", amqp.NewLinkFilter("f", 0, nil), 0},
+		"an amqp.Null":        {"RabbitMQ", "4.2.5", amqp.NewLinkFilter("f", 0, amqp.Null{}), 0},
+	}, func(t *testing.T, g *rig, r row) {
+		g.broker.Product, g.options.Peer = r.product, amqpjms.RabbitMQ()
+		g.broker.Greet = greetAll(amqptest.Greeting{Properties: map[string][]byte{"version": wire.AppendString(nil, r.version)}})
+		g.answer("/queues/q", amqptest.Answer{NoEcho: true})
+		g.dial()
+		o := &amqpjms.ConsumeOptions{Link: func(o *amqp.ReceiverOptions) { o.Filters = append(o.Filters, r.filter) }}
+		for range 2 {
+			ended := g.consume(fromQueue("q"), o, nil)
+			g.broker.Cut()
+			require.NoError(t, <-ended)
+		}
+		require.Equal(t, r.warnings, strings.Count(g.logs.String(), "ignores a filter"))
+	})
+}
