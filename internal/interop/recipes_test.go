@@ -29,6 +29,9 @@ func TestRecipes(t *testing.T) {
 	journeyStep(t, "outbox", hosts, recipeOutbox)
 	journeyStep(t, "split", hosts[:3], recipeSplit)
 	journeyStep(t, "schedule", hosts[1:2], resendSchedule)
+	t.Run("annotations", func(t *testing.T) {
+		recipeForClassic(t, hosts[3].visit(t, "annotations", amqpjms.ClientOptions{}), hosts[1].visit(t, "annotations", amqpjms.ClientOptions{}))
+	})
 
 	secondArtemis := startJourneyHost(t, installedArtemis())
 	for i, near := range hosts {
@@ -247,4 +250,40 @@ func recipeBridge(t *testing.T, near, far *journeyVisit) {
 	news.expect(t, "re: by topic")
 
 	assert.Equal(t, []string{"re: 0", "re: 1", "re: 2"}, near.must(t, command{Op: "request", Destination: &asked.jms, Count: 3}).Replies)
+}
+
+// recipeForClassic bridges a dead letter of RabbitMQ, and a message with the timestamps that Service Bus adds.
+func recipeForClassic(t *testing.T, near, far *journeyVisit) {
+	q, dead := near.withDeadLetters(t, near.name, "classic")
+	near.service.start(t, q.consumer(), amqpjms.ConsumeOptions{}, refuseAll)
+	letters := near.service.mailbox(t, dead.consumer())
+	for _, tt := range []struct {
+		name        string
+		to          node
+		annotations []amqpjms.Entry
+	}{
+		{"x-opt-deaths", q, nil},
+		{"x-opt-enqueued-time", dead, []amqpjms.Entry{{Name: "x-opt-enqueued-time", Value: time.Now()}, {Name: "x-opt-locked-until", Value: time.Now()}}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			m := near.order()
+			m.Annotations = tt.annotations
+			near.service.send(t, tt.to.producer(), m)
+			letter, c, target := letters.next(t), far.client.service(t), far.node(t, tt.name).destination
+
+			cleaned := must(recipes.ForClassic(near.service.Client, dead.destination, letter))
+			require.NoError(t, c.Resend(patiently(t), target, cleaned, nil))
+			selected := c.mailbox(t, amqpjms.Consumer{Destination: target, Selector: "site = '" + near.name + "'"})
+			require.NoError(t, recipes.RetryLater(patiently(t), c.Client, target, selected.next(t), errOutOfStock))
+			require.Equal(t, must(letter.MessageID()), must(selected.next(t).MessageID()))
+			require.NotContains(t, c.log.tail(), "WARN")
+
+			const advice = "a Change can remove the annotation"
+			require.NoError(t, c.Resend(patiently(t), target, letter, nil))
+			require.Contains(t, c.log.tail(), advice)
+			err := recipes.RetryLater(patiently(t), c.Client, target, letter, errOutOfStock)
+			require.ErrorIs(t, err, amqpjms.ErrUnsupported)
+			require.ErrorContains(t, err, advice)
+		})
+	}
 }

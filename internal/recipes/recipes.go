@@ -37,6 +37,8 @@ func giveUpIfFinal(err error) error {
 
 // Replay empties a dead-letter queue. A letter from one of the named queues goes back there, once. Any other
 // letter goes to parked, as does one that its queue refuses, or that fails again meanwhile.
+//
+// At Artemis, name a queue as ADDRESS::QUEUE if the two differ. Never name a subscription, which is a multicast queue.
 func Replay(ctx context.Context, client *amqpjms.Client, dead, parked amqpjms.Destination, queues ...string) error {
 	run := amqpjms.NewID().String()
 	fresh := &amqpjms.ResendOptions{NoExpiration: true, Properties: []amqpjms.Entry{
@@ -45,7 +47,7 @@ func Replay(ctx context.Context, client *amqpjms.Client, dead, parked amqpjms.De
 	options := &amqpjms.ConsumeOptions{UntilEmpty: true, Attempts: 3, DeadLetter: parked}
 	return client.Consume(ctx, amqpjms.Consumer{Destination: dead}, options, func(ctx context.Context, letter amqpjms.View) error {
 		queue := origin(letter)
-		if slices.Contains(queues, queue) && text(letter.Property("replay")) != run {
+		if isListed(letter, queues) && text(letter.Property("replay")) != run {
 			err := client.Resend(ctx, amqpjms.Queue.Named(queue), letter, fresh)
 			if !errors.Is(err, amqpjms.ErrNotSent) {
 				return err
@@ -60,14 +62,39 @@ func Replay(ctx context.Context, client *amqpjms.Client, dead, parked amqpjms.De
 
 // origin returns the name of the queue or topic that a dead letter came from.
 func origin(letter amqpjms.View) string {
+	atArtemis, _ := artemisOrigin(letter)
 	sentTo, _ := letter.Destination()
 	return cmp.Or(
-		text(letter.Property("DeadLetterSource")),     // ConsumeOptions.DeadLetter
-		text(letter.Annotation("x-opt-ORIG-QUEUE")),   // Artemis
-		text(letter.Property("_AMQ_ORIG_QUEUE")),      // Artemis, if the sender did not use AMQP
+		text(letter.Property("DeadLetterSource")), // ConsumeOptions.DeadLetter
+		atArtemis,
 		text(letter.Annotation("x-last-death-queue")), // RabbitMQ
 		sentTo.Name, // Broker-J, amqpjmstest, and Classic if it has not converted the message
 	)
+}
+
+// artemisOrigin returns the queue from which Artemis has moved a letter, and whether the message was sent to a topic.
+// The name is ADDRESS::QUEUE if the two differ, because Artemis would drop a message for the bare name.
+func artemisOrigin(letter amqpjms.View) (name string, multicast bool) {
+	noted := func(annotation, property string) string { // in the property if the sender did not use AMQP
+		return cmp.Or(text(letter.Annotation(annotation)), text(letter.Property(property)))
+	}
+	name = noted("x-opt-ORIG-QUEUE", "_AMQ_ORIG_QUEUE")
+	address, _, _ := strings.Cut(noted("x-opt-ORIG-ADDRESS", "_AMQ_ORIG_ADDRESS"), "::")
+	if name != "" && address != "" && address != name {
+		name = address + "::" + name
+	}
+	return name, noted("x-opt-ORIG-ROUTING-TYPE", "_AMQ_ORIG_ROUTING_TYPE") == "0"
+}
+
+// isListed reports whether a letter came from one of the queues.
+func isListed(letter amqpjms.View, queues []string) bool {
+	name := origin(letter)
+	_, bare, isFull := strings.Cut(name, "::")
+	if atArtemis, multicast := artemisOrigin(letter); isFull && multicast && name == atArtemis {
+		return false // a subscription, which would drop a message that is sent to it as a queue
+	}
+	isWildcard := strings.ContainsAny(bare, "#*") // a queue such as orders.# has letters of many addresses
+	return slices.Contains(queues, name) || isWildcard && slices.Contains(queues, bare)
 }
 
 // text returns a value as text, or "" if there is none.
@@ -104,6 +131,23 @@ func Bridge(ctx context.Context, from, to *amqpjms.Client, queue, dead amqpjms.D
 		}
 		return amqpjms.Permanent(from.Reply(ctx, v, &reply)) // nil stays nil
 	})
+}
+
+// ForClassic returns a message that the Client from has received from a queue, without the annotations of RabbitMQ and
+// Service Bus that keep ActiveMQ Classic from reading it. A bridge to Classic passes the result to Resend.
+func ForClassic(from *amqpjms.Client, queue amqpjms.Destination, v amqpjms.View) (amqpjms.View, error) {
+	var raw amqpjms.RawMessage
+	if err := raw.Parse(v.Encoded()); err != nil {
+		return amqpjms.View{}, err
+	}
+	remove := amqpjms.Change{Annotations: []amqpjms.Entry{
+		{Name: "x-opt-deaths"}, {Name: "x-opt-enqueued-time"}, {Name: "x-opt-locked-until"},
+	}}
+	changed, err := remove.AppendTo(nil, &raw)
+	if err == nil {
+		err = raw.Parse(changed)
+	}
+	return amqpjms.Consumer{Peer: from.Peer(), Destination: queue}.ViewRaw(&raw, time.Now()), err
 }
 
 // derive returns a new message with the body, type, group and properties of v, and a producer with its mode,

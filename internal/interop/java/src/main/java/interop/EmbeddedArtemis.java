@@ -21,16 +21,17 @@ import org.apache.activemq.artemis.spi.core.protocol.RemotingConnection;
 import org.apache.activemq.artemis.spi.core.security.ActiveMQSecurityManager2;
 
 /**
- * ActiveMQ Artemis on 127.0.0.1: {@code EmbeddedArtemis PORT [protocols] [data=DIR] [login=USER:PASSWORD] [role=ROLE other=PORT]}.
+ * ActiveMQ Artemis on 127.0.0.1: {@code EmbeddedArtemis PORT [protocols] [prefixes] [data=DIR] [login=USER:PASSWORD] [role=ROLE other=PORT]}.
  * Clients see the settings of {@code artemis create}, except on addresses that begin with "block.", "fail." or "missing.".
  * The port speaks AMQP and core. With {@code protocols} it also speaks OpenWire, STOMP and MQTT.
+ * With {@code prefixes} it takes "queue/" and "topic/" off addresses.
  */
 public final class EmbeddedArtemis {
     private EmbeddedArtemis() {}
 
     public static void main(String[] args) throws Exception {
         int port = UntilClosed.port(args);
-        Map<String, String> options = Options.of(args, "protocols", "data", "login", "role", "other");
+        Map<String, String> options = Options.of(args, "protocols", "prefixes", "data", "login", "role", "other");
         String protocols = "AMQP,CORE";
         if (options.containsKey("protocols")) {
             protocols += ",OPENWIRE,STOMP,MQTT;supportAdvisory=false;suppressInternalManagementObjects=false";
@@ -45,7 +46,8 @@ public final class EmbeddedArtemis {
                 .setJMXManagementEnabled(false)
                 .addAcceptorConfiguration("artemis", "tcp://127.0.0.1:" + port + "?protocols=" + protocols
                         + ";amqpCredits=1000;amqpLowCredits=300;amqpMinLargeMessageSize=102400"
-                        + ";amqpDuplicateDetection=true")
+                        + ";amqpDuplicateDetection=true"
+                        + (options.containsKey("prefixes") ? ";anycastPrefix=queue/;multicastPrefix=topic/" : ""))
                 .addAddressSetting("#", new AddressSettings()
                         .setDeadLetterAddress(SimpleString.of("DLQ"))
                         .setExpiryAddress(SimpleString.of("ExpiryQueue"))
