@@ -284,7 +284,7 @@ func (k *connection) checkScheduler(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil: // not wrapped, as its reasons are not those of the caller's message
-		return refuse(fmt.Errorf("cannot test the broker's scheduler (%v): if it runs, set ClientOptions.AssumeScheduler", escaped(err)))
+		return refuse(fmt.Errorf("cannot test the broker's scheduler (%v): if it runs, set ClientOptions.AssumeScheduler", asCause(err)))
 	case !runs:
 		return refuse(ErrUnsupported.because(`the broker would deliver at once: set schedulerSupport="true" in its configuration`))
 	}

@@ -36,7 +36,9 @@ type verdict struct {
 }
 
 // in adds the step that failed to the cause.
-func (v verdict) in(step string) verdict { return v.because(fmt.Errorf("%s: %w", step, v.cause)) }
+func (v verdict) in(step string) verdict {
+	return v.because(fmt.Errorf("%s: %w", step, asCause(v.cause)))
+}
 
 // err returns the verdict as the caller of a send gets it.
 func (v verdict) err(to Destination) error {
@@ -52,7 +54,7 @@ func (v verdict) err(to Destination) error {
 }
 
 func notSent(to Destination, err error) error {
-	return fmt.Errorf("%w to %s: %w", ErrNotSent, quoteDestination(to), escaped(err))
+	return fmt.Errorf("%w to %s: %w", ErrNotSent, quoteDestination(to), asCause(err))
 }
 
 // record counts a message for [Client.Status], and returns its error.
@@ -78,7 +80,7 @@ func notAccepted(state amqp.DeliveryState, f fate) error {
 	err := outcomeError(state)
 	switch err := err.(type) {
 	case *amqp.Error:
-		return fmt.Errorf("%w: %w", why, escaped(err))
+		return fmt.Errorf("%w: %w", why, asCause(err))
 	case *ValueError:
 		if f == fateUnknown {
 			err.Err = why

@@ -121,11 +121,11 @@ func (c *Client) attachUntilDone(ctx, leaving context.Context, purpose throttle.
 			pause.lasted(max(time.Since(since)-drainLimit, 0)) // which even a run that fails at once can take
 		case !existed && k.mayHave((*Peer).needsSessionFilter) && !endsLink(err) && isCondition(err, amqp.ErrCondNotAllowed):
 			if !slices.ContainsFunc(options.Filters, isSessionFilter) {
-				err = fmt.Errorf("a queue with sessions needs the filter %s (ConsumeOptions.Link): %w", filterSession, err)
+				err = fmt.Errorf("a queue with sessions needs the filter %s (ConsumeOptions.Link): %w", filterSession, asCause(err))
 			}
 			fallthrough
 		case ctx.Err() == nil && !k.lost() && failsForGood(err, existed):
-			return fmt.Errorf("amqpjms: consume from %s: %w", from.Destination.brief(), escaped(err))
+			return fmt.Errorf("amqpjms: consume from %s: %w", from.Destination.brief(), asCause(err))
 		}
 		setDetached(err)
 		if ctx.Err() == nil && !k.lost() {

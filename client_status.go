@@ -61,7 +61,7 @@ func (c *Client) Status() Status {
 	s.Blocked = k.transport.Blocked()
 	down := context.Cause(c.life)
 	if down == nil && k.lost() {
-		down = fmt.Errorf("amqpjms: not connected: %w", escaped(cmp.Or(outage, k.lossError())))
+		down = fmt.Errorf("amqpjms: not connected: %w", asCause(cmp.Or(outage, k.lossError())))
 	}
 	var errs []error
 	for _, call := range calls {
@@ -77,7 +77,7 @@ func (c *Client) Status() Status {
 func (c *consumeCall) status() ConsumerStatus {
 	s := ConsumerStatus{Consumer: c.from, Handled: c.handled.Load(), Retried: c.retried.Load(), GivenUp: c.givenUp.Load()}
 	if err := *c.detached.Load(); err != nil {
-		s.Err = fmt.Errorf("not attached: %w", err)
+		s.Err = fmt.Errorf("not attached: %w", asCause(err))
 	}
 	if r := c.current.Load(); r != nil {
 		var err error
@@ -85,7 +85,7 @@ func (c *consumeCall) status() ConsumerStatus {
 		s.Err = cmp.Or(err, s.Err)
 	}
 	if s.Err != nil {
-		s.Err = fmt.Errorf("amqpjms: consume from %s: %w", quoteDestination(c.from.Destination), escaped(s.Err))
+		s.Err = fmt.Errorf("amqpjms: consume from %s: %w", quoteDestination(c.from.Destination), asCause(s.Err))
 	}
 	return s
 }

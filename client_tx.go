@@ -77,7 +77,7 @@ func (c *Client) Transact(ctx context.Context, f func(*Tx) error) error {
 }
 
 func notCommitted(err error) error {
-	return ErrNotSent.mark(fmt.Errorf("amqpjms: transaction not committed: %w", escaped(err)))
+	return ErrNotSent.mark(fmt.Errorf("amqpjms: transaction not committed: %w", asCause(err)))
 }
 
 // transactingConnection waits for a connection, which must support transactions.

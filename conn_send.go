@@ -141,7 +141,7 @@ func outcomeError(state amqp.DeliveryState) error {
 	return &ValueError{What: "outcome of the message", Value: outcome, Err: why.because("not accepted by the peer")}
 }
 
-func outcomeUnknown(err error) error { return fmt.Errorf("%w: %w", ErrOutcomeUnknown, escaped(err)) }
+func outcomeUnknown(err error) error { return fmt.Errorf("%w: %w", ErrOutcomeUnknown, asCause(err)) }
 
 // senderGates has the gates of the senders that [Send] is using now. It is the package's only shared
 // state, since an amqp.Sender has no place for it.

@@ -10,9 +10,21 @@ import (
 	"github.com/Azure/go-amqp"
 )
 
+// asCause prepares err to stand inside the text of another error. Call it on every cause that is wrapped for a caller,
+// unless the user's own code has returned it. The result is escaped, and lacks the "amqpjms: " that starts an error of
+// this package, or each line of joined ones. A quoted name or a broker's words never start a line, so they stay.
+func asCause(err error) error {
+	if err == nil {
+		return nil
+	}
+	const prefix = "amqpjms: "
+	text := strings.TrimPrefix(escaped(err).Error(), prefix)
+	return reworded(err, strings.ReplaceAll(text, "\n"+prefix, "\n"))
+}
+
 // escaped returns err with the control characters of a broker's text escaped, so that it cannot forge
-// a line of a log or steer a terminal. Call it on every cause that is wrapped for a caller. Other text,
-// such as a handler's or the line breaks of errors.Join, stays as it is.
+// a line of a log or steer a terminal. Other text, such as a handler's or the line
+// breaks of errors.Join, stays as it is.
 func escaped(err error) error {
 	text := fmt.Sprint(err)
 	if !strings.ContainsFunc(text, needsEscape) {

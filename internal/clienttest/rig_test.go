@@ -237,11 +237,15 @@ func viewAsReceived(m *amqp.Message) amqpjms.View {
 	return amqpjms.Consumer{Peer: amqpjms.Artemis()}.ViewRaw(must(raw, raw.Parse(must(m.MarshalBinary()))), time.Now())
 }
 
-// requireFate checks that err matches fate, ErrNotSent or ErrOutcomeUnknown, and not the other.
+// requireFate checks that err matches fate, ErrNotSent or ErrOutcomeUnknown, and not the other. Its text must name the
+// package once, at the start.
 func requireFate(t *testing.T, err, fate error) {
 	t.Helper()
 	require.ErrorIs(t, err, fate)
 	require.False(t, errors.Is(err, amqpjms.ErrNotSent) && errors.Is(err, amqpjms.ErrOutcomeUnknown), "%v matches both", err)
+	if err != nil {
+		require.Zero(t, strings.LastIndex(err.Error(), "amqpjms:"), "%v", err)
+	}
 }
 
 // A journal collects the writes of several goroutines.
