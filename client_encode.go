@@ -81,11 +81,12 @@ func (k *connection) compose(dst []byte, p Producer, m *Message, now time.Time, 
 // dropsGroup reports whether a valid message has no group, although one of its properties was meant to set it.
 // Every Value is written as an application property, which is right only for one that was received as such.
 func (m *Message) dropsGroup() bool {
+	const name = "JMSXGroupID"
 	for i := range m.Properties {
-		if m.Properties[i].Name != "JMSXGroupID" {
+		if m.Properties[i].Name != name {
 			continue
 		}
-		if v, ok := m.Properties[i].Value.(Value); ok && !v.IsNull() && !v.isReceivedEntry() {
+		if v, ok := m.Properties[i].Value.(Value); ok && !v.IsNull() && !v.mayBeApplicationProperty(name) {
 			fields, _ := m.withFields()
 			return !fields.GroupID.ok
 		}

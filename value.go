@@ -62,9 +62,11 @@ func (v Value) Exists() bool { return v.exists }
 // IsNull reports whether the value is null or absent. A malformed value is neither.
 func (v Value) IsNull() bool { return v.err == nil && (!v.exists || v.s.typ == wire.Null) }
 
-// isReceivedEntry reports whether a value that is not null was read from a map of a message, such as its application
-// properties. A field has neither bytes nor a Go value, and ValueOf marks the Go values that it is given.
-func (v Value) isReceivedEntry() bool { return v.wire != nil || v.raw != nil && v.what != anyValue }
+// mayBeApplicationProperty reports whether a value that is not null may be a received application property of this
+// name. A field has neither bytes nor a Go value, and ValueOf marks a Go value as the caller's own.
+func (v Value) mayBeApplicationProperty(name string) bool {
+	return v.name == name && (v.wire != nil || v.raw != nil && v.what != anyValue)
+}
 
 // Type returns the name of the value's AMQP type, such as "ulong", or "no value" if it is absent,
 // malformed or of a Go type without an AMQP equivalent.

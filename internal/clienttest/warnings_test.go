@@ -63,9 +63,10 @@ func TestOnlyADroppedGroupWarns(t *testing.T) {
 		warns  bool
 	}
 	made := amqpjms.ValueOf(groupID, "g")
-	received := bothViews(&amqp.Message{ApplicationProperties: map[string]any{groupID: "g"}, Value: "a"})
+	received := bothViews(&amqp.Message{ApplicationProperties: map[string]any{groupID: "g", "customer": "c"}, Value: "a"})
 	withRigs(t, map[string]row{
 		"ValueOf":                        {values: []any{made}, warns: true},
+		"another property":               {values: []any{received["encoded"].Property("customer")}, warns: true},
 		"beside GroupID":                 {values: []any{made}, group: amqpjms.Some("g")},
 		"beside a string, which sets it": {values: []any{made, "g"}},
 		"a string":                       {values: []any{"g"}},

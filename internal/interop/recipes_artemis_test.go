@@ -51,6 +51,7 @@ func TestReplayAtArtemis(t *testing.T) {
 		{"another name, listed bare", queue, "@::@.in", "@", "@.in", "@::@.in"},
 		{"subscription", topic, "@::@.in", "@", "@::@.in", "@::@.in"},
 		{"subscription, listed bare", topic, "@::@.in", "@", "@.in", "@::@.in"},
+		{"subscription named like its address", topic, "@::@", "@", "@", "@"},
 		{"wildcard", queue, "@.#::@.#", "@.eu", "@.#", ""},
 		{"wildcard with another name", queue, "@.#::@-all", "@.eu", "@.eu::@-all", ""},
 		{"wildcard with another name, listed bare", queue, "@.#::@-all", "@.eu", "@-all", "@.eu::@-all"},
@@ -100,7 +101,7 @@ func TestReplayAtArtemis(t *testing.T) {
 				}
 				if tt.kind == topic { // as the manual says
 					letter := take(amqpjms.Consumer{Destination: parkedAgain}, nil)
-					require.NoError(t, c.Resend(patiently(t), topic.Named(named(tt.parkedAs)), letter, nil))
+					require.NoError(t, c.Resend(patiently(t), source.Destination, letter, nil))
 				}
 				take(source, nil)
 			})

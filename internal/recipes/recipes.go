@@ -72,27 +72,30 @@ func origin(letter amqpjms.View) string {
 	)
 }
 
-// artemisOrigin returns the queue from which Artemis has moved a letter, and whether the message was sent to a topic.
+// artemisOrigin returns the queue from which Artemis has moved a letter, and whether that looks like a subscription.
 // The name is ADDRESS::QUEUE if the two differ, because Artemis would drop a message for the bare name.
-func artemisOrigin(letter amqpjms.View) (name string, multicast bool) {
+func artemisOrigin(letter amqpjms.View) (name string, subscription bool) {
 	noted := func(annotation, property string) string { // in the property if the sender did not use AMQP
 		return cmp.Or(text(letter.Annotation(annotation)), text(letter.Property(property)))
 	}
 	name = noted("x-opt-ORIG-QUEUE", "_AMQ_ORIG_QUEUE")
 	address, _, _ := strings.Cut(noted("x-opt-ORIG-ADDRESS", "_AMQ_ORIG_ADDRESS"), "::")
-	if name != "" && address != "" && address != name {
-		name = address + "::" + name
+	const multicast = "0"
+	if name == "" || address == "" || address == name {
+		// The property would also say multicast for a queue to which a topic is diverted.
+		return name, text(letter.Annotation("x-opt-ORIG-ROUTING-TYPE")) == multicast
 	}
-	return name, noted("x-opt-ORIG-ROUTING-TYPE", "_AMQ_ORIG_ROUTING_TYPE") == "0"
+	return address + "::" + name, noted("x-opt-ORIG-ROUTING-TYPE", "_AMQ_ORIG_ROUTING_TYPE") == multicast
 }
 
-// isListed reports whether a letter came from one of the queues.
+// isListed reports whether a letter came from one of the queues. A subscription does not count, because Artemis
+// would drop a message that is sent to it as a queue.
 func isListed(letter amqpjms.View, queues []string) bool {
 	name := origin(letter)
-	_, bare, isFull := strings.Cut(name, "::")
-	if atArtemis, multicast := artemisOrigin(letter); isFull && multicast && name == atArtemis {
-		return false // a subscription, which would drop a message that is sent to it as a queue
+	if atArtemis, subscription := artemisOrigin(letter); subscription && atArtemis == name { // not of an earlier death
+		return false
 	}
+	_, bare, _ := strings.Cut(name, "::")
 	isWildcard := strings.ContainsAny(bare, "#*") // a queue such as orders.# has letters of many addresses
 	return slices.Contains(queues, name) || isWildcard && slices.Contains(queues, bare)
 }
@@ -147,7 +150,9 @@ func ForClassic(from *amqpjms.Client, queue amqpjms.Destination, v amqpjms.View)
 	if err == nil {
 		err = raw.Parse(changed)
 	}
-	return amqpjms.Consumer{Peer: from.Peer(), Destination: queue}.ViewRaw(&raw, time.Now()), err
+	expiration, _ := v.Expiration() // Resend reports a malformed one
+	ttlStart := time.UnixMilli(expiration - int64(raw.Header.TTL.Or(0)))
+	return amqpjms.Consumer{Peer: from.Peer(), Destination: queue}.ViewRaw(&raw, ttlStart), err
 }
 
 // derive returns a new message with the body, type, group and properties of v, and a producer with its mode,

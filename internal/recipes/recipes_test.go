@@ -138,3 +138,13 @@ func TestSplitDeliversEachPart(t *testing.T) {
 		assert.Equal(t, []string{"apples", "pears", "plums"}, s.texts(t, "items"))
 	})
 }
+
+func TestForClassicKeepsAnExpirationThatCountsFromReceipt(t *testing.T) {
+	var raw amqpjms.RawMessage
+	require.NoError(t, raw.Parse(amqpjms.Header{TTL: amqpjms.Some[uint32](1000)}.AppendTo(nil)))
+	v, err := ForClassic(newSite(t).Client, queue("orders"), amqpjms.Consumer{}.ViewRaw(&raw, time.UnixMilli(5000)))
+	require.NoError(t, err)
+	expiration, err := v.Expiration()
+	require.NoError(t, err)
+	assert.EqualValues(t, 6000, expiration)
+}
