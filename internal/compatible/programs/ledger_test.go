@@ -5,6 +5,7 @@ package programs
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"strconv"
 	"sync"
@@ -19,6 +20,8 @@ type figures map[string]int
 
 const groups = 8 // the group of a message is its number modulo this
 
+type callersKey struct{} // of a value in the context of Consume
+
 // A ledger has the callbacks of a program, and counts what they see.
 type ledger struct {
 	program
@@ -27,11 +30,12 @@ type ledger struct {
 	mu                 sync.Mutex
 	figures            figures
 	handler, listener  callback
-	failures           map[int]int // by message
+	failures           map[int]int       // by message
+	failed             map[int]time.Time // when each has last failed
 	stalled, succeeded bool
 }
 
-// A callback follows the calls of the handler, or those of Settled.
+// A callback follows the calls of the handler, or those of Settled. It also counts the messages of a queue.
 type callback struct {
 	name    string
 	running int
@@ -42,7 +46,7 @@ type callback struct {
 
 func newLedger(p program) *ledger {
 	return &ledger{
-		program: p, figures: figures{}, failures: map[int]int{},
+		program: p, figures: figures{}, failures: map[int]int{}, failed: map[int]time.Time{},
 		handler: callback{name: "handler", done: map[int]int{}}, listener: callback{name: "settled", done: map[int]int{}},
 	}
 }
@@ -53,7 +57,7 @@ func number(v amqpjms.View) int       { return must(strconv.Atoi(must(v.Text()).
 func (l *ledger) newMessages(count int) (messages []*amqpjms.Message) {
 	for range count {
 		m := numbered(l.sent)
-		if l.hasGroups() {
+		if l.hasGroups() && l.twist != "options" { // which has a Key
 			m.GroupID = amqpjms.Some(strconv.Itoa(l.sent % groups))
 		}
 		messages = append(messages, m)
@@ -83,6 +87,10 @@ func (l *ledger) handle(ctx context.Context, views ...amqpjms.View) error {
 	}
 	l.spend(&l.handler, l.work, views...)
 	l.figures.flag("handler-canceled", ctx.Err() != nil)
+	l.figures.flag("context-value-lost", ctx.Value(callersKey{}) == nil)
+	if l.kind == "batches" {
+		l.figures["largest-batch"] = max(l.figures["largest-batch"], len(views))
+	}
 	for _, v := range views {
 		if err := l.fault(number(v)); err != nil {
 			return err
@@ -94,19 +102,31 @@ func (l *ledger) handle(ctx context.Context, views ...amqpjms.View) error {
 	return nil
 }
 
-// fault lets every seventh message fail twice, or always if it is to become a dead letter. l.mu is held.
+// fault lets every seventh message fail as the twist says. l.mu is held.
 func (l *ledger) fault(n int) error {
-	if n%7 != 3 {
+	times := map[string]int{"retries": 2, "options": 2, "redeliver": 2, "outage": 12, "dead-letters": math.MaxInt}[l.twist]
+	if n%7 != 3 || l.failures[n] >= times {
 		return nil
 	}
+	l.figures.flag("retry-too-early", time.Since(l.failed[n]) < l.work+l.leastBackoff())
 	l.failures[n]++
+	l.failed[n] = time.Now()
 	switch {
-	case l.twist == "dead-letters", l.twist == "retries" && l.failures[n] <= 2:
-		return errors.New("failed")
-	case l.twist == "redeliver" && l.failures[n] <= 2:
+	case l.twist == "redeliver":
 		return amqpjms.ErrRedeliver
+	case l.twist == "dead-letters" && n%2 == 0:
+		return amqpjms.Permanent(errors.New("failed for good"))
+	case n == 3:
+		panic("a fault of the handler")
 	}
-	return nil
+	return errors.New("failed")
+}
+
+func (p program) leastBackoff() time.Duration {
+	if p.twist == "options" {
+		return 300 * ms
+	}
+	return 100 * ms
 }
 
 func (l *ledger) settle(v amqpjms.View, err error) {
@@ -121,6 +141,7 @@ func (l *ledger) settle(v amqpjms.View, err error) {
 		takes = 12 * time.Second // across the stop, and well within the default Grace
 	}
 	l.figures.flag("settled-before-handled", err == nil && l.handler.done[number(v)] == 0)
+	l.figures.flag("settled-with-false-error", err != nil && l.failures[number(v)] == 0)
 	l.figures.flag("settled-beside-settled", l.listener.running > 0 && l.kind == "tx")
 	l.spend(&l.listener, takes, v)
 	if !errors.Is(err, amqpjms.ErrRedeliver) {
@@ -167,6 +188,7 @@ func (l *ledger) returned(err error, took time.Duration) {
 	defer l.mu.Unlock()
 	l.succeeded = err == nil && l.figures["errors-of-close"] == 0
 	l.figures.flag("errors", err != nil)
+	l.figures.flag("errors-of-no-kind", err != nil && !errors.Is(err, amqpjms.ErrGraceOverrun) && !(l.isJob() && errors.Is(err, context.DeadlineExceeded)))
 	l.figures["time-ms"] = int(took.Milliseconds())
 }
 
@@ -176,12 +198,12 @@ func (l *ledger) balance(broker *amqpjmstest.Broker) figures {
 	defer l.mu.Unlock()
 	f := l.figures
 	contents := func(queue string) map[int]int {
-		copies := map[int]int{}
+		stored := callback{name: "queue-" + queue, done: map[int]int{}}
 		for _, v := range broker.Messages(amqpjms.Queue.Named(queue)) {
-			copies[number(v)]++
+			l.finish(&stored, number(v))
 			f["deliveries-used-up"] += int(v.DeliveryCount()) - 1
 		}
-		return copies
+		return stored.done
 	}
 	once := func(times int, missing, repeated string) {
 		f[missing] += max(1-times, 0)
@@ -189,8 +211,8 @@ func (l *ledger) balance(broker *amqpjmstest.Broker) figures {
 	}
 	queued, dead, outputs := contents("in"), contents("dead"), contents("out")
 	for n := range l.sent {
-		once(l.handler.done[n]+queued[n]+dead[n], "lost", "duplicates") // work that must be repeated is a duplicate too
-		f.flag("healthy-given-up", dead[n] > 0 && l.failures[n] < 2)
+		once(l.handler.done[n]+queued[n]+dead[n], "lost", "duplicates")   // work that must be repeated is a duplicate too
+		f.flag("attempts-inexact", dead[n] > 0 && l.failures[n] != 1+n%2) // an even one fails for good
 		if l.kind == "tx" {
 			once(outputs[n]+queued[n]+dead[n], "outputs-lost", "outputs-repeated")
 		}

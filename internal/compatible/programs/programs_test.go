@@ -23,7 +23,7 @@ const ms = time.Millisecond
 
 var (
 	onlyFile    = flag.String("only", "", "read the names of the programs to run from this JSON `file`; null means all")
-	figuresFile = flag.String("figures", "", "write the figures of each program to this JSON `file`")
+	figuresFile = flag.String("figures", os.DevNull, "write the figures of each program to this JSON `file`")
 )
 
 // A program consumes one queue. A job ends by itself, and a service is stopped after two seconds.
@@ -40,7 +40,7 @@ func (p program) String() string {
 }
 
 func (p program) isJob() bool     { return p.end == "limit" || p.end == "empty" }
-func (p program) hasGroups() bool { return p.twist != "none" && p.twist != "held" }
+func (p program) hasGroups() bool { return p.twist != "none" }
 
 func peers() map[string]amqpjms.Peer {
 	return map[string]amqpjms.Peer{
@@ -53,8 +53,8 @@ func programs() []program {
 	all := []program{{}}
 	all = vary(all, func(p *program) *string { return &p.peer }, slices.Sorted(maps.Keys(peers()))...)
 	all = vary(all, func(p *program) *string { return &p.kind }, "plain", "pre-settled", "batches", "tx", "workers")
-	all = vary(all, func(p *program) *string { return &p.twist }, "none", "groups", "retries", "dead-letters", "redeliver", "held", "cut")
-	all = vary(all, func(p *program) *string { return &p.traffic }, "backlog", "trickle")
+	all = vary(all, func(p *program) *string { return &p.twist }, "none", "groups", "retries", "outage", "dead-letters", "redeliver", "options", "cut")
+	all = vary(all, func(p *program) *string { return &p.traffic }, "backlog", "trickle", "idle")
 	all = vary(all, func(p *program) *string { return &p.end }, "cancel", "grace", "close", "limit", "empty")
 	all = vary(all, func(p *program) *time.Duration { return &p.work }, ms, 50*ms, 700*ms)
 	all = vary(all, func(p *program) *time.Duration { return &p.roundTrip }, 0, 40*ms)
@@ -91,10 +91,12 @@ func (p program) canRun() bool {
 // isSampled leaves out the combinations that show little new, so that a run takes about half a minute.
 func (p program) isSampled() bool {
 	switch {
+	case p.traffic == "idle":
+		return p.twist == "none" && p.settled == "none" && p.work == ms
 	case p.twist == "none" && p.settled != "none" && p.peer == "Artemis": // each form of Settled, at one Peer
 		return true
-	case p.handlers == 1:
-		return false
+	case p.handlers == 1: // the default, with every twist
+		return p.settled == "none" && p.work == 50*ms && p.roundTrip == 0 && (p.end == "cancel" || p.end == "empty")
 	case p.settled == "none": // the usual programs, at every speed
 		return p.twist == "none" || p.kind == "workers" || p.kind == "plain" && (p.twist == "groups" || p.twist == "retries")
 	case p.settled == "quick": // every twist, at one speed
@@ -105,7 +107,9 @@ func (p program) isSampled() bool {
 
 func TestPrograms(t *testing.T) {
 	var only map[string]bool
-	require.NoError(t, json.Unmarshal(must(os.ReadFile(*onlyFile)), &only))
+	if *onlyFile != "" {
+		require.NoError(t, json.Unmarshal(must(os.ReadFile(*onlyFile)), &only))
+	}
 	results := map[string]figures{}
 	for _, p := range programs() {
 		if only != nil && !only[p.String()] {
@@ -113,6 +117,7 @@ func TestPrograms(t *testing.T) {
 		}
 		t.Run(p.String(), func(t *testing.T) { // so that a panic or a timeout names the program
 			synctest.Test(t, func(t *testing.T) { results[p.String()] = p.run(t) })
+			t.Log(results[p.String()])
 		})
 	}
 	require.NoError(t, os.WriteFile(*figuresFile, must(json.Marshal(results)), 0o600))

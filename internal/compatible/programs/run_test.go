@@ -30,7 +30,11 @@ func (p program) run(t *testing.T) figures {
 
 	l := newLedger(p)
 	stopSending := l.produce(producer)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
+	deadline := 20 * time.Minute
+	if p.traffic == "idle" && p.isJob() { // a poll
+		deadline = 800 * ms
+	}
+	ctx, cancel := context.WithTimeout(context.WithValue(t.Context(), callersKey{}, true), deadline)
 	defer cancel()
 	begun, done := time.Now(), make(chan error, 1)
 	go func() { done <- l.consume(ctx, client, options) }()
@@ -63,8 +67,13 @@ func (p program) run(t *testing.T) figures {
 }
 
 func (p program) backlog() int {
-	if p.end == "limit" && p.work == ms && p.roundTrip > 0 && p.twist != "retries" {
+	switch {
+	case p.traffic == "idle":
+		return 0
+	case p.end == "limit" && p.work == ms && p.roundTrip > 0 && p.twist != "retries":
 		return 4800 // many windows
+	case p.end == "cancel" && p.work == 50*ms && p.twist == "none" && p.settled == "none":
+		return 1200 // so that the stop meets a full window
 	}
 	return 60
 }
@@ -82,7 +91,7 @@ func (p program) limit() int {
 // produce sends the backlog at once, or a trickle that four handlers keep up with.
 func (l *ledger) produce(c *amqpjms.Client) (stop func()) {
 	to := amqpjms.Producer{Destination: amqpjms.Queue.Named("in")}
-	if l.traffic == "backlog" {
+	if l.traffic != "trickle" {
 		must(c.SendAll(context.Background(), to, l.newMessages(l.backlog())))
 		return func() {}
 	}
@@ -106,7 +115,10 @@ func (l *ledger) produce(c *amqpjms.Client) (stop func()) {
 
 func (l *ledger) consume(ctx context.Context, c *amqpjms.Client, options *amqpjms.ClientOptions) error {
 	from := amqpjms.Consumer{Destination: amqpjms.Queue.Named("in"), PreSettled: l.kind == "pre-settled"}
-	o := &amqpjms.ConsumeOptions{Handlers: l.handlers, Limit: l.limit(), UntilEmpty: l.end == "empty"}
+	o := &amqpjms.ConsumeOptions{Limit: l.limit(), UntilEmpty: l.end == "empty"}
+	if l.handlers > 1 {
+		o.Handlers = l.handlers
+	}
 	if l.settled != "none" {
 		o.Settled = l.settle
 	}
@@ -114,8 +126,10 @@ func (l *ledger) consume(ctx context.Context, c *amqpjms.Client, options *amqpjm
 		o.Grace = time.Second
 	}
 	switch l.twist {
-	case "held":
+	case "options":
 		o.Held = 12
+		o.Backoff = func(int) time.Duration { return l.leastBackoff() }
+		o.Key = func(v amqpjms.View) (amqpjms.GroupKey, error) { return amqpjms.GroupKeyFrom(number(v) % groups) }
 	case "dead-letters":
 		o.Attempts, o.DeadLetter = 2, amqpjms.Queue.Named("dead")
 	}
@@ -124,7 +138,9 @@ func (l *ledger) consume(ctx context.Context, c *amqpjms.Client, options *amqpjm
 		from.Peer = c.Peer()
 		return l.runWorkers(ctx, options, &amqpjms.Workers{Consumer: from, Handlers: l.handlers, Held: 20, Retries: 2, Grace: o.Grace, Logger: options.Logger})
 	case "batches":
-		o.Batch = 10
+		if l.handlers > 1 || l.settled != "none" || o.Held > 0 { // the others have the default
+			o.Batch = 10
+		}
 		return c.ConsumeBatches(ctx, from, o, func(ctx context.Context, views []amqpjms.View) error { return l.handle(ctx, views...) })
 	case "tx":
 		return c.ConsumeTx(ctx, from, o, func(ctx context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
