@@ -104,11 +104,11 @@ func (l *ledger) handle(ctx context.Context, views ...amqpjms.View) error {
 
 // fault lets every seventh message fail as the twist says. l.mu is held.
 func (l *ledger) fault(n int) error {
+	l.figures.flag("retry-too-early", time.Since(l.failed[n]) < l.work+l.leastBackoff())
 	times := map[string]int{"retries": 2, "options": 2, "redeliver": 2, "outage": 12, "dead-letters": math.MaxInt}[l.twist]
 	if n%7 != 3 || l.failures[n] >= times {
 		return nil
 	}
-	l.figures.flag("retry-too-early", time.Since(l.failed[n]) < l.work+l.leastBackoff())
 	l.failures[n]++
 	l.failed[n] = time.Now()
 	switch {
@@ -210,8 +210,11 @@ func (l *ledger) balance(broker *amqpjmstest.Broker) figures {
 		f[repeated] += max(times-1, 0)
 	}
 	queued, dead, outputs := contents("in"), contents("dead"), contents("out")
+	removed := contents("DLQ") // by the broker
+	f["removed"] = len(removed)
 	for n := range l.sent {
-		once(l.handler.done[n]+queued[n]+dead[n], "lost", "duplicates")   // work that must be repeated is a duplicate too
+		once(l.handler.done[n]+queued[n]+dead[n]+removed[n], "lost", "duplicates")   // work that must be repeated is a duplicate too
+		f.flag("healthy-given-up", dead[n] > 0 && l.failures[n] == 0)
 		f.flag("attempts-inexact", dead[n] > 0 && l.failures[n] != 1+n%2) // an even one fails for good
 		if l.kind == "tx" {
 			once(outputs[n]+queued[n]+dead[n], "outputs-lost", "outputs-repeated")

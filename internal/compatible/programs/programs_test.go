@@ -88,7 +88,7 @@ func (p program) canRun() bool {
 	return true
 }
 
-// isSampled leaves out the combinations that show little new, so that a run takes about half a minute.
+// isSampled leaves out the combinations that show little new, so that a run takes less than a minute.
 func (p program) isSampled() bool {
 	switch {
 	case p.traffic == "idle":
