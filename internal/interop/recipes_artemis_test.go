@@ -57,6 +57,7 @@ func TestReplayAtArtemis(t *testing.T) {
 		{"wildcard with another name, listed bare", queue, "@.#::@-all", "@.eu", "@-all", "@.eu::@-all"},
 		{"diverted", queue, "@::@", "@-diverted", "@", ""},
 		{"diverted to another name", queue, "@::@.in", "@-diverted", "@::@.in", ""},
+		{"diverted from a topic", queue, "@::@", "topic/@-diverted", "@", ""},
 		{"prefix", queue, "@::@", "queue/@", "@", ""},
 		{"prefix and another name", queue, "@::@.in", "queue/@", "@::@.in", ""},
 	} {
@@ -67,11 +68,16 @@ func TestReplayAtArtemis(t *testing.T) {
 				c, admin := s.service(t), administerArtemis(t, s)
 				admin.createQueue(named(tt.queue), tt.kind)
 				const exclusive = true
-				admin.call("broker", "createDivert", named("@-divert"), named("@-divert"), named("@-diverted"), named("@"), exclusive, nil, nil)
+				routing := map[string]string{"core": "STRIP", "amqp": "ANYCAST"}[sender] // STRIP leaves an AMQP message its kind
+				admin.call("broker", "createDivert", named("@-divert"), named("@-divert"), named("@-diverted"), named("@"), exclusive, nil, nil, routing)
+				to := tt.kind.Named(named(tt.sentTo))
+				if name, ok := strings.CutPrefix(to.Name, "topic/"); ok {
+					to = topic.Named(name)
+				}
 				if sender == "core" {
-					core.send(t, destination(tt.kind.String(), named(tt.sentTo)), message{Body: ptr(jms(t.Name()))})
+					core.send(t, destination(to.Kind.String(), to.Name), message{Body: ptr(jms(t.Name()))})
 				} else {
-					c.send(t, amqpjms.Producer{Destination: tt.kind.Named(named(tt.sentTo))}, amqpjms.NewText(t.Name()))
+					c.send(t, amqpjms.Producer{Destination: to}, amqpjms.NewText(t.Name()))
 				}
 				take := func(from amqpjms.Consumer, result error) (got amqpjms.View) {
 					require.NoError(t, c.Consume(limitedTo(t, patience), from, &amqpjms.ConsumeOptions{Limit: 1}, func(_ context.Context, v amqpjms.View) error {

@@ -82,7 +82,8 @@ func artemisOrigin(letter amqpjms.View) (name string, subscription bool) {
 	address, _, _ := strings.Cut(noted("x-opt-ORIG-ADDRESS", "_AMQ_ORIG_ADDRESS"), "::")
 	const multicast = "0"
 	if name == "" || address == "" || address == name {
-		// The property would also say multicast for a queue to which a topic is diverted.
+		// The property would also say multicast for a queue to which a topic is diverted. If it is a subscription
+		// after all, Artemis 2.55 refuses the send.
 		return name, text(letter.Annotation("x-opt-ORIG-ROUTING-TYPE")) == multicast
 	}
 	return address + "::" + name, noted("x-opt-ORIG-ROUTING-TYPE", "_AMQ_ORIG_ROUTING_TYPE") == multicast
