@@ -9,17 +9,14 @@ func SetsFilter[Filters ~map[Name]*Value, Name ~string, Value any](set func(Filt
 	return ok
 }
 
-// described has the fields of go-amqp's type for a filter.
-type described = struct{ Descriptor, Value any }
-
 // FilterValues returns the values that amqp.LinkFilters set, by name.
-func FilterValues[Set ~func(Filters), Filters ~map[Name]*Filter, Name ~string, Filter ~described](sets []Set) map[string]any {
+func FilterValues[Set ~func(Filters), Filters ~map[Name]*Filter, Name ~string, Filter any](sets []Set) map[string]any {
 	filters, values := Filters{}, map[string]any{}
 	for _, set := range sets {
 		set(filters)
 	}
 	for name, filter := range filters {
-		values[string(name)] = described(*filter).Value
+		_, values[string(name)], _ = describedType(*filter)
 	}
 	return values
 }

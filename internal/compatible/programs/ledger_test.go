@@ -213,11 +213,11 @@ func (l *ledger) balance(broker *amqpjmstest.Broker) figures {
 	removed := contents("DLQ") // by the broker
 	f["removed"] = len(removed)
 	for n := range l.sent {
-		once(l.handler.done[n]+queued[n]+dead[n]+removed[n], "lost", "duplicates")   // work that must be repeated is a duplicate too
+		once(l.handler.done[n]+queued[n]+dead[n]+removed[n], "lost", "duplicates") // work that must be repeated is a duplicate too
 		f.flag("healthy-given-up", dead[n] > 0 && l.failures[n] == 0)
 		f.flag("attempts-inexact", dead[n] > 0 && l.failures[n] != 1+n%2) // an even one fails for good
 		if l.kind == "tx" {
-			once(outputs[n]+queued[n]+dead[n], "outputs-lost", "outputs-repeated")
+			once(outputs[n]+queued[n]+dead[n]+removed[n], "outputs-lost", "outputs-repeated")
 		}
 		if l.settled != "none" {
 			once(l.listener.done[n]+queued[n], "settled-missing", "settled-repeated")
