@@ -4,6 +4,7 @@ package interop
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"net"
 	"sync"
@@ -153,6 +154,45 @@ func (p *faultProxy) idle() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.open) == 0
+}
+
+// startSerialProxy returns the address of a proxy that passes on one connection at a time. When a client has
+// gone, the next one waits until the broker has closed its side too.
+func startSerialProxy(t testing.TB, target string) (hostPort string) {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	var running sync.WaitGroup
+	serve := func(client net.Conn) {
+		defer client.Close()
+		broker, err := net.DialTimeout("tcp", target, patience)
+		if err != nil {
+			return
+		}
+		defer broker.Close()
+		stop := context.AfterFunc(t.Context(), func() { broker.Close() })
+		defer stop()
+		running.Go(func() {
+			_, _ = io.Copy(broker, client)
+			_ = broker.(*net.TCPConn).CloseWrite()
+		})
+		_, _ = io.Copy(client, broker)
+		_, _ = io.Copy(io.Discard, broker) // what the client did not live to read
+	}
+	running.Go(func() {
+		for {
+			client, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			serve(client)
+		}
+	})
+	t.Cleanup(func() {
+		listener.Close()
+		running.Wait()
+	})
+	return listener.Addr().String()
 }
 
 // A lateWriter passes on each write after a latency, in order. Write never blocks.

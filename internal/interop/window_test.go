@@ -3,15 +3,9 @@
 package interop
 
 import (
-	"bufio"
 	"context"
 	"errors"
-	"fmt"
-	"io"
-	"os/exec"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -20,7 +14,6 @@ import (
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/testsize"
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 )
 
 // prefetchTime is how long tests let a consumer fill its window before they interrupt it.
@@ -76,53 +69,6 @@ func (j *jobQueue) runAndStop(s service, handlers, count int, work time.Duration
 	if !inside {
 		time.Sleep(prefetchTime)
 	}
-}
-
-func TestWindowCrashGivesUpOnlyItsCause(t *testing.T) {
-	crasher := filepath.Join(t.TempDir(), "crasher")
-	out, err := exec.Command("go", "build", "-tags", "interop", "-o", crasher, "./crasher").CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	for _, poison := range []int{0, 100} {
-		onShapes(t, fmt.Sprint("poison=", poison), []int{0, 1, 30}, func(t *testing.T, s *site, handlers, groups int) {
-			j := s.jobs(t, groups)
-			j.add(201)
-			// Artemis counts only some lost connections, so it can take many more starts than its limit.
-			for starts := 0; !j.finished(); starts++ {
-				require.Less(t, starts, 300, "starts of the service")
-				j.runUntilCrash(exec.Command(crasher, "-url", s.broker.urlAt("amqp", s.hostPort),
-					"-queue", j.destination.Name, "-handlers", strconv.Itoa(handlers), "-poison", strconv.Itoa(poison)))
-			}
-			j.audit(poison)
-		}, installedRabbitMQ(), installedArtemis(), installedBrokerJ())
-	}
-}
-
-// runUntilCrash runs the crasher until it meets the poison message or no job is left.
-func (j *jobQueue) runUntilCrash(cmd *exec.Cmd) {
-	r, w := io.Pipe()
-	var reading sync.WaitGroup
-	defer reading.Wait()
-	defer w.Close()
-	reading.Go(func() {
-		for lines := bufio.NewScanner(r); lines.Scan(); {
-			j.record(&j.handled, lines.Text())
-		}
-	})
-	cmd.Stdout = w
-	p := startPeer(j.t, "crasher", cmd)
-	j.await(func() bool {
-		select {
-		case <-p.exited:
-			return true
-		default:
-			return false
-		}
-	})
-	require.NoError(j.t, p.kill())
-	if !j.finished() {
-		require.EqualError(j.t, p.err, "exit status 3")
-	}
-	p.done = true
 }
 
 func TestWindowSharesSlowJobs(t *testing.T) {

@@ -1,0 +1,96 @@
+//go:build interop
+
+package interop
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// A process that starts before the broker has taken back the messages of the last one is not protected; see
+// message-kills-process in docs/known-limits.md. Broker-J allows only 3 deliveries here, so one such start would cost
+// healthy messages their last. It takes the messages back before it closes the socket, and the proxy waits for that.
+func TestWindowCrashGivesUpOnlyItsCause(t *testing.T) {
+	crasher := buildCrasher(t)
+	for _, poison := range []int{0, 100} {
+		onShapes(t, fmt.Sprint("poison=", poison), []int{0, 1, 30}, func(t *testing.T, s *site, handlers, groups int) {
+			hostPort := s.hostPort
+			if s.broker.product == brokerJ().product {
+				hostPort = startSerialProxy(t, hostPort)
+			}
+			j := s.jobs(t, groups)
+			j.add(201)
+			j.restartUntilFinished(crasher, hostPort, handlers, poison)
+			j.audit(poison)
+		}, installedRabbitMQ(), installedArtemis(), installedBrokerJ())
+	}
+}
+
+// Without that proxy, healthy jobs may become dead letters, but each job must be handled or arrive as one.
+func TestWindowCrashWithQuickRestartLosesNothing(t *testing.T) {
+	const poison = 100
+	crasher := buildCrasher(t)
+	onShapes(t, fmt.Sprint("poison=", poison), []int{0, 1, 30}, func(t *testing.T, s *site, handlers, groups int) {
+		j := s.jobs(t, groups)
+		j.add(201)
+		j.restartUntilFinished(crasher, s.hostPort, handlers, poison)
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		require.Contains(t, j.dead, poison)
+	}, installedBrokerJ())
+}
+
+// buildCrasher returns the path of the program.
+func buildCrasher(t *testing.T) string {
+	crasher := filepath.Join(t.TempDir(), "crasher")
+	out, err := exec.Command("go", "build", "-tags", "interop", "-o", crasher, "./crasher").CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	return crasher
+}
+
+// restartUntilFinished starts the crasher again after each crash. It fails the test if a job is neither handled
+// nor dead-lettered.
+func (j *jobQueue) restartUntilFinished(crasher, hostPort string, handlers, poison int) {
+	// Artemis counts only some lost connections, so it can take many more starts than its limit.
+	for starts := 0; !j.finished(); starts++ {
+		require.Less(j.t, starts, 300, "starts of the service")
+		j.runUntilCrash(exec.Command(crasher, "-url", j.site.broker.urlAt("amqp", hostPort),
+			"-queue", j.destination.Name, "-handlers", strconv.Itoa(handlers), "-poison", strconv.Itoa(poison)))
+	}
+}
+
+// runUntilCrash runs the crasher until it meets the poison message or no job is left.
+func (j *jobQueue) runUntilCrash(cmd *exec.Cmd) {
+	r, w := io.Pipe()
+	var reading sync.WaitGroup
+	defer reading.Wait()
+	defer w.Close()
+	reading.Go(func() {
+		for lines := bufio.NewScanner(r); lines.Scan(); {
+			j.record(&j.handled, lines.Text())
+		}
+	})
+	cmd.Stdout = w
+	p := startPeer(j.t, "crasher", cmd)
+	j.await(func() bool {
+		select {
+		case <-p.exited:
+			return true
+		default:
+			return false
+		}
+	})
+	require.NoError(j.t, p.kill())
+	if !j.finished() {
+		require.EqualError(j.t, p.err, "exit status 3")
+	}
+	p.done = true
+}
