@@ -16,7 +16,7 @@ import (
 )
 
 // A process that starts before the broker has taken back the messages of the last one is not protected; see
-// message-kills-process in docs/known-limits.md. Broker-J allows only 3 deliveries here, so one such start would cost
+// message-kills-process in docs/known-limits.md. Broker-J allows only 3 deliveries here, so one such start can cost
 // healthy messages their last. It takes the messages back before it closes the socket, and the proxy waits for that.
 func TestWindowCrashGivesUpOnlyItsCause(t *testing.T) {
 	crasher := buildCrasher(t)
@@ -34,7 +34,7 @@ func TestWindowCrashGivesUpOnlyItsCause(t *testing.T) {
 	}
 }
 
-// Without that proxy, healthy jobs may become dead letters, but each job must be handled or arrive as one.
+// Without startSerialProxy, healthy jobs may become dead letters, but each job must be handled or arrive as one.
 func TestWindowCrashWithQuickRestartLosesNothing(t *testing.T) {
 	const poison = 100
 	crasher := buildCrasher(t)
