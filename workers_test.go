@@ -610,10 +610,10 @@ func TestWorkersLostBetweenRetries(t *testing.T) {
 			w := &Workers{Handlers: 2, Held: 4, Retries: 9, Backoff: func(int) time.Duration { return time.Hour }}
 			ctx, cancel := context.WithCancel(t.Context())
 			ended := make(chan error, 1)
-			calls := 0
+			var calls atomic.Int32
 			go func() {
 				ended <- w.run(ctx, f, func(ctx context.Context, v View) (Outcome, error) {
-					calls++
+					calls.Add(1)
 					if v.Message.Value == int64(2) {
 						<-ctx.Done()
 						return 0, ctx.Err()
@@ -635,7 +635,7 @@ func TestWorkersLostBetweenRetries(t *testing.T) {
 			require.ErrorIs(t, err, want)
 			require.Zero(t, time.Since(start))
 			time.Sleep(24 * time.Hour)
-			require.Equal(t, 2, calls)
+			require.EqualValues(t, 2, calls.Load())
 			require.Empty(t, f.log())
 			cancel()
 		})
