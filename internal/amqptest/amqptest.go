@@ -1,6 +1,6 @@
 // Package amqptest has a small in-memory AMQP 1.0 broker for tests. It records the frames that its
 // clients send, and supports queues, topics, subscriptions, temporary destinations and transactions
-// like a JMS broker. It ignores selectors and sends no heartbeats. Its frames are those of
+// like a JMS broker. It ignores selectors, and sends a heartbeat only on request. Its frames are those of
 // the package protocol.
 package amqptest
 
@@ -133,6 +133,22 @@ func (b *Broker) Frames() []Frame {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Clone(b.frames)
+}
+
+// ForgetFrames frees the frames received so far.
+func (b *Broker) ForgetFrames() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.frames = nil
+}
+
+// Heartbeat sends an empty frame on every connection.
+func (b *Broker) Heartbeat() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, c := range b.live {
+		c.protocol.Heartbeat()
+	}
 }
 
 // Publish sends a message to an address, as another client would.

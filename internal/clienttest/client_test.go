@@ -74,6 +74,36 @@ func TestClientNoticesSilentConnection(t *testing.T) {
 	})
 }
 
+func TestIdleTimeoutCountsFromLastByte(t *testing.T) {
+	const timeout = 30 * time.Second
+	type row struct{ tls, scram bool }
+	withRigs(t, map[string]row{"plain": {}, "TLS": {tls: true}, "SCRAM": {scram: true}, "both": {true, true}}, func(t *testing.T, g *rig, row row) {
+		url := rigURL
+		if row.tls {
+			url, g.options.Conn.TLSConfig = strings.Replace(url, "amqp", "amqps", 1), g.serveTLS()
+		}
+		if row.scram {
+			g.guard(doorman{})
+		}
+		g.options.Conn.IdleTimeout = timeout
+		require.NoError(t, g.dialURL(url))
+		g.consume(fromQueue("q"), nil, func(context.Context, amqpjms.View) error {
+			time.Sleep(2 * timeout)
+			return nil
+		})
+		g.publish("q", "slow")
+		for range 5 {
+			time.Sleep(timeout - 1)
+			g.broker.Heartbeat()
+		}
+		time.Sleep(timeout - 1)
+		require.Equal(t, "slow", g.handled.String())
+		require.NotContains(t, g.logs.String(), "connection lost")
+		time.Sleep(1)
+		require.Contains(t, g.logs.String(), "connection lost")
+	})
+}
+
 func TestClientEndsWhenCredentialsAreRevoked(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.dial()

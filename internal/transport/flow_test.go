@@ -165,6 +165,7 @@ func TestLinkStateProperties(t *testing.T) {
 // go-amqp sees none of these frames, but they are signs of life.
 func TestIdleTimeout(t *testing.T) {
 	for name, frame := range map[string]string{
+		"heartbeat":   "",
 		"transfer":    first,
 		"flow":        list(performFlow, u(0), u(100), u(0), u(100)),
 		"disposition": answer(0, 0, accepted),

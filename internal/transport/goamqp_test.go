@@ -7,7 +7,9 @@ import (
 	"math"
 	"os"
 	"os/exec"
+	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/Azure/go-amqp"
@@ -42,6 +44,16 @@ func TestGoAMQPNeedsChanges(t *testing.T) {
 				require.Equal(d.t, "n", f.text(attachName))
 			}
 			return one.LinkName() != d.r.LinkName()
+		},
+		"heartbeats of the peer": func(d *duet) bool {
+			heartbeats := bytes.Repeat([]byte(heartbeat), 1<<17)
+			before := liveHeap()
+			_, _ = d.peer.Write(heartbeats)
+			synctest.Wait()
+			kept := liveHeap() - before
+			runtime.KeepAlive(heartbeats)
+			require.NoError(d.t, d.conn.Err())
+			return kept < len(heartbeats)/2
 		},
 		"extended header": func(d *duet) bool {
 			d.receiver()

@@ -19,6 +19,15 @@ func allocated(f func()) int {
 	return int(after.TotalAlloc - before.TotalAlloc)
 }
 
+// liveHeap returns how many bytes the program uses.
+func liveHeap() int {
+	runtime.GC() // with the next, this empties the pools
+	runtime.GC()
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return int(stats.HeapAlloc)
+}
+
 // requireProportion fails if more was allocated than so many bytes for each byte of the input, and a fixed
 // amount. That amount covers the buffers for the limits of these tests, and the peer that the test plays.
 func requireProportion(t *testing.T, allocated, input, perByte int) {
