@@ -16,6 +16,7 @@ import (
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
 	"github.com/stretchr/testify/require"
 )
 
@@ -197,6 +198,33 @@ func TestClientReplyToRequesterThatLeft(t *testing.T) {
 		g.options.Peer = row.peer
 		g.dial()
 		require.ErrorIs(t, g.echo(t.Context(), requestWithHeader(amqp.MessageHeader{})), row.want)
+		require.Equal(t, row.want == nil, strings.Contains(g.logs.String(), "the requester has left"))
+	})
+}
+
+// rejectedByArtemis returns a rejection that has no standard condition.
+func rejectedByArtemis(description string) []byte {
+	return protocol.State{Outcome: protocol.Rejected, Condition: "failed", Description: description}.Encode()
+}
+
+// artemisLacksAddress is what Artemis 2.55.0 says of a message for a deleted queue.
+const artemisLacksAddress = "AMQ119002: target address replies does not exist"
+
+func TestClientReplyToDeletedQueueAtArtemis(t *testing.T) {
+	type row struct {
+		request     amqpjms.View
+		description string
+		want        error
+	}
+	temporary := viewAsReceived(requestFrom("replies"))
+	withRigs(t, map[string]row{
+		"temporary":               {temporary, artemisLacksAddress, nil},
+		"not marked as temporary": {requestWithHeader(amqp.MessageHeader{}), artemisLacksAddress, amqpjms.ErrNotAccepted},
+		"another failure":         {temporary, "cannot store the message for AMQ119002: x", amqpjms.ErrNotAccepted},
+	}, func(t *testing.T, g *rig, row row) {
+		g.broker.Outcome = func(string, []byte) []byte { return rejectedByArtemis(row.description) }
+		g.dial()
+		require.ErrorIs(t, g.echo(t.Context(), row.request), row.want)
 		require.Equal(t, row.want == nil, strings.Contains(g.logs.String(), "the requester has left"))
 	})
 }

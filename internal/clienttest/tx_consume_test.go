@@ -235,6 +235,7 @@ func TestConsumeTxRepliesDespiteABadRequester(t *testing.T) {
 	withTxRigs(t, map[string]row{
 		"gone at the attach":   {badQueues()["missing"], []string{"bad", "good"}, nil},
 		"gone at the transfer": {badQueue{outcome: amqptest.RejectedWith("amqp:resource-deleted")}, []string{"bad", "good"}, nil},
+		"gone at Artemis":      {badQueue{outcome: rejectedByArtemis(artemisLacksAddress)}, []string{"bad", "good"}, nil},
 		"stuck":                {badQueues()["blocked"], []string{"good"}, []string{"bad"}},
 		"silent":               {badQueues()["silent"], []string{"good"}, []string{"bad"}},
 		"full":                 {badQueues()["full"], []string{"good"}, []string{"bad"}},

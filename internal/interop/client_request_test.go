@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/amqpjms/amqpjms"
 	"github.com/stretchr/testify/assert"
@@ -146,6 +147,64 @@ func TestClientOutlivesEndedSessions(t *testing.T) {
 					require.NoError(t, c.Reply(patiently(t), request, amqpjms.NewText("late")))
 				}
 				require.False(t, c.log.contains("connection lost"))
+			}
+		})
+	}
+}
+
+// Without auto-creation, Artemis rejects a reply on a link that is older than the deletion of its queue, and gives no
+// standard condition for that.
+func TestClientDropsReplyToDeletedQueueAtArtemis(t *testing.T) {
+	type responder func(ctx context.Context, c service, from amqpjms.Consumer, o *amqpjms.ConsumeOptions, before func(amqpjms.View)) error
+	responders := map[string]responder{
+		"Consume": func(ctx context.Context, c service, from amqpjms.Consumer, o *amqpjms.ConsumeOptions, before func(amqpjms.View)) error {
+			return c.Consume(ctx, from, o, func(ctx context.Context, v amqpjms.View) error {
+				before(v)
+				return c.Reply(ctx, v, amqpjms.NewText("re"))
+			})
+		},
+		"ConsumeTx": func(ctx context.Context, c service, from amqpjms.Consumer, o *amqpjms.ConsumeOptions, before func(amqpjms.View)) error {
+			return c.ConsumeTx(ctx, from, o, func(_ context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+				before(v)
+				return tx.Reply(v, amqpjms.NewText("re"))
+			})
+		},
+	}
+	requests := amqpjms.Queue.Named("ExpiryQueue") // which exists
+	for _, option := range []string{"no-auto-create", "uuid-namespace"} {
+		t.Run(option, func(t *testing.T) {
+			t.Parallel()
+			server := embedded(t, "EmbeddedArtemis", option)
+			server.process = server.launch(t)
+			dial := func(t *testing.T) service { return dialService(t, "amqp://"+server.hostPort, amqpjms.ClientOptions{}) }
+			for name, respond := range responders {
+				t.Run(name, func(t *testing.T) {
+					requester, c, observer := dial(t), dial(t), dial(t)
+					var asking sync.WaitGroup
+					defer asking.Wait()
+					asking.Go(func() {
+						_, err := requester.Request(patiently(t), amqpjms.Producer{Destination: requests}, amqpjms.NewText("first"))
+						assert.NoError(t, err)
+						_, err = requester.Request(patiently(t), amqpjms.Producer{Destination: requests}, amqpjms.NewText("second"))
+						assert.ErrorIs(t, err, amqpjms.ErrOutcomeUnknown)
+					})
+					var calls []string
+					leaveAtSecond := func(v amqpjms.View) {
+						calls = append(calls, textIn(v))
+						if len(calls) == 2 {
+							requester.close(t)
+							assert.Eventually(t, func() bool { // Artemis deletes the queue a moment later
+								_, err := observer.Send(patiently(t), amqpjms.Producer{Destination: must(v.ReplyTo())}, amqpjms.NewText(""))
+								return err != nil
+							}, patience, 10*time.Millisecond)
+						}
+					}
+					options := &amqpjms.ConsumeOptions{Limit: 2, Attempts: 3, Settled: func(_ amqpjms.View, err error) { assert.NoError(t, err) }}
+					require.NoError(t, respond(patiently(t), c, amqpjms.Consumer{Destination: requests}, options, leaveAtSecond))
+					require.Equal(t, []string{"first", "second"}, calls)
+					c.awaitLog(t, "reply dropped, the requester has left")
+					c.awaitLog(t, "AMQ119002")
+				})
 			}
 		})
 	}
