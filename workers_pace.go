@@ -8,11 +8,11 @@ import (
 // A commitPace holds the measurements by which a commitQueue keeps a stop within Grace, although one goroutine calls
 // the listener for all committed messages. They decide how large a commit may be, and when handlers must wait.
 type commitPace struct {
-	failures int           // how often the commit of a message has failed
-	calls    int           // committed messages that the listener has been told of
+	failures int64         // how often the commit of a message has failed
+	calls    int64         // committed messages that the listener has been told of
 	callTime time.Duration // what that has taken
 	perCall  time.Duration // what the next call is expected to take, or 0 before the first
-	commits  int           // how many commits have included a message
+	commits  int64         // how many commits have included a message
 	quickest time.Duration // the time of the shortest, or 0 before the first
 	overdue  bool          // see isOverdue
 	ranAhead bool          // calls have been overdue
@@ -29,7 +29,7 @@ func (q *commitQueue) commitSize(waiting int) int {
 	r := q.run
 	switch {
 	case r.listener != nil && q.calls == 0:
-		return min(waiting, 1+q.failures)
+		return int(min(int64(waiting), 1+q.failures))
 	case q.perCall == 0, r.policy.preSettled():
 		return waiting
 	}
@@ -76,7 +76,7 @@ func (q *commitQueue) notify(done []*work) {
 	timer.Stop()
 	took := time.Since(since)
 	q.overdue = false
-	q.calls += len(done)
+	q.calls += int64(len(done))
 	q.callTime += took
 	q.perCall = max(took/time.Duration(len(done)), q.callTime/time.Duration(q.calls))
 }
@@ -90,6 +90,6 @@ func (q *commitQueue) listenerLags() bool {
 	if q == nil || q.run.listener == nil || q.overdue {
 		return false
 	}
-	due := len(q.tasks)
+	due := int64(len(q.tasks))
 	return due > q.calls+1 || time.Duration(due-1)*q.perCall > q.run.Grace/4
 }
