@@ -47,6 +47,10 @@ type Options struct {
 	// them as one group, which one consumer holds at a time.
 	Ungrouped bool
 
+	// IdleLimit is [amqpjms.GroupOptions.IdleLimit]. Set it if assigned groups are ever new, such as order
+	// numbers. Otherwise each takes about 200 bytes until its consumer closes.
+	IdleLimit int
+
 	Priorities   bool                 // a higher JMSPriority goes first
 	LastValueKey string               // a message replaces the one with the same value of this property
 	NodeDefault  amqpjms.DeliveryMode // of messages that do not say whether they are durable
@@ -147,7 +151,7 @@ func inQueueOrder(a, b entry) int { return cmp.Compare(a.place, b.place) }
 // New returns an empty queue.
 func New(o Options) *Queue {
 	q := &Queue{options: o, latest: map[amqpjms.GroupKey]*message{}, members: map[*amqpjms.GroupConsumer[entry]]bool{}}
-	order := amqpjms.GroupOptions[entry]{Compare: inQueueOrder, DefaultGroup: o.Groups.DefaultGroup, Ungrouped: o.Ungrouped}
+	order := amqpjms.GroupOptions[entry]{Compare: inQueueOrder, DefaultGroup: o.Groups.DefaultGroup, Ungrouped: o.Ungrouped, IdleLimit: o.IdleLimit}
 	if o.Groups.Shared && o.Groups.Header != "" {
 		q.groups = amqpjms.NewShared(order)
 	} else {

@@ -162,6 +162,18 @@ func TestStrategies(t *testing.T) {
 	}
 }
 
+func TestIdleLimit(t *testing.T) {
+	for limit, want := range map[int]string{0: "", 1: "a2/1"} {
+		b, options := newBroker(t, assigned), allFeatures(assigned)
+		options.IdleLimit = limit
+		b.Queue = New(options)
+		b.send(sent{body: "a1", group: "a"}, sent{body: "b1", group: "b"})
+		b.gets(b.attach(amqpjms.Link{PreSettled: true}), "a1/1 b1/1")
+		b.send(sent{body: "a2", group: "a"}, sent{body: "b2", group: "b"})
+		b.gets(b.consumer(""), want)
+	}
+}
+
 func TestDelayedMessageKeepsItsPlace(t *testing.T) {
 	b := newBroker(t, assigned, sent{body: "a", delay: 500}, sent{body: "b"}, sent{body: "c", priority: 9})
 	b.now = 499
