@@ -165,7 +165,7 @@ func (c *checker) sentByJMS() bool {
 	kind, _ := c.m.Annotation(AnnotationMessageKind)
 	destination, _ := c.m.Annotation(AnnotationDestination)
 	created, _ := c.timestamp()
-	return created > 0 && (kind != nil || destination != nil)
+	return isTimeOfSend(created) && (kind != nil || destination != nil)
 }
 
 // expiry compares ttl and absolute-expiry-time.
@@ -196,7 +196,7 @@ func (c *checker) expiry(ttl Opt[uint32]) {
 		c.defect("header", productServiceBus, what+" in the Java, Go and Python SDKs")
 	case expiry.kind == numberTimestamp && expiry.n > 0:
 		created, err := c.timestamp()
-		if err == nil && created > 0 && expiry.n-created < int64(ttl.Or(0))-1000 { // the ttl decreases while the message waits
+		if err == nil && isTimeOfSend(created) && expiry.n-created < int64(ttl.Or(0))-1000 { // the ttl decreases while the message waits
 			c.add("absolute-expiry-time", whoJMS, "earlier than creation-time plus ttl: a broker that uses the ttl can deliver it after it has expired")
 		}
 	}
@@ -419,7 +419,7 @@ func (c *checker) unit(in string, n number) {
 	created, err := c.timestamp()
 	switch {
 	case n.kind != numberInteger && n.kind != numberTimestamp:
-	case err == nil && created > 0 && n.n > 0 && n.n < created/100:
+	case err == nil && isTimeOfSend(created) && n.n > 0 && n.n < created/100:
 		c.add(in, whoJMS, "long before creation-time: milliseconds since 1970, not seconds")
 	case in2001 <= n.n && n.n < in1980:
 		c.add(in, whoJMS, "before 1980: milliseconds since 1970, not seconds")

@@ -233,10 +233,10 @@ func (m *RawMessage) endOf(s spelling, raw RawValue, now int64) int64 {
 		return 0
 	case delayForms[form].relative:
 		created, _ := m.number(FieldCreationTime)
-		if created.kind != numberTimestamp || created.n <= 0 { // 0 means none
+		if created.kind != numberTimestamp || !isTimeOfSend(created.n) {
 			created.n = now
 		}
-		return min(created.n, math.MaxInt64-n) + n
+		return saturatedEnd(created.n, n)
 	case form != DelayUnset || s.name == propertyScheduledTime || s.name == annotationNotBefore:
 		return n
 	}

@@ -167,7 +167,7 @@ func (c *completion) checkLife(s *Stamp) error {
 // delayed says whether the Producer has a delay of its own.
 func (c *completion) readDelays(p *Peer, delayed bool) error {
 	created := numberFromTime(c.fields.CreationTime)
-	if created.n <= 0 { // it means none, and counting from it would end every delay
+	if !isTimeOfSend(created.n) {
 		created = number{}
 	}
 	byProperty := p.Delay == DelayProperty || p.servesForm(DelayProperty)

@@ -91,7 +91,7 @@ func (p Producer) Stamp(now time.Time, id ID) (Stamp, error) {
 	if !ok {
 		return Stamp{}, &ValueError{What: "time of send", Value: now.String(), Err: errOverflow}
 	}
-	if sent <= 0 { // a creation-time of 0 means none
+	if !isTimeOfSend(sent) {
 		return Stamp{}, &ValueError{What: "time of send", Value: now.String(), Err: errors.New("not after 1970-01-01 UTC")}
 	}
 	address, err := p.Peer.Address(p.Destination)
@@ -190,6 +190,9 @@ func addMilliseconds(what string, from, span int64) (int64, error) {
 	}
 	return from + span, nil
 }
+
+// saturatedEnd is like addMilliseconds, but returns the last time instead of an error.
+func saturatedEnd(from, span int64) int64 { return min(from, math.MaxInt64-span) + span }
 
 // milliseconds formats a span, which can exceed a time.Duration.
 func milliseconds(n int64) string { return strconv.FormatInt(n, 10) + "ms" }
@@ -361,16 +364,25 @@ func expiration(absolute number, ttl Opt[uint32], received time.Time) (int64, er
 }
 
 // DelayRequest returns the message's request for delayed delivery, in any form; AMQ_SCHEDULED_DELAY
-// always counts, even as a decimal string. A relative delay counts from the creation-time, or else from
-// arrived, when the broker received the message. If there is a request, errors are those of
-// [View.DeliveryTime]. It does not allocate.
+// always counts, even as a decimal string. A relative delay counts from a creation-time above 0, or else
+// from arrived, when the broker received the message. Pass the same time in each call for a message, or such
+// a delay never ends. If there is a request, errors are those of [View.DeliveryTime]. It does not allocate.
 func (m *RawMessage) DelayRequest(arrived time.Time) (DelayRequest, error) {
 	d, err := m.delays(true, false)
 	if err != nil {
 		return DelayRequest{}, err
 	}
-	return d.request(instant(arrived))
+	arrival := instant(arrived)
+	request, err := d.request(arrival)
+	if err == nil && arrival.ok && d.created.kind == numberTimestamp && !isTimeOfSend(d.created.n) {
+		request.Time = saturatedEnd(arrival.v, d.time.n) // an error would make a stored message unreadable
+	}
+	return request, err
 }
+
+// isTimeOfSend reports whether a creation-time says when a message was sent. Some clients write 0 or
+// Go's zero time for none, and counting from that would end every delay.
+func isTimeOfSend(created int64) bool { return created > 0 }
 
 // instant returns t in milliseconds, unset for the zero time.
 func instant(t time.Time) Opt[int64] {

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -113,6 +114,26 @@ func (g *rig) reads() int { return g.file.db.Stats().TxN }
 
 func replacing(old, damaged string) func([]byte) []byte {
 	return func(file []byte) []byte { return bytes.ReplaceAll(file, []byte(old), []byte(damaged)) }
+}
+
+// A release that counted these delays from 1970 may have stored the messages.
+func TestDelayFromCreationTimeOf0SurvivesRestart(t *testing.T) {
+	g, epoch := newRig(t), time.UnixMilli(0)
+	for _, delay := range []int64{5000, math.MaxInt64} {
+		m := amqp.Message{
+			Header: &amqp.MessageHeader{Durable: true}, Annotations: amqp.Annotations{amqpjms.AnnotationDeliveryDelay: delay},
+			Properties: &amqp.MessageProperties{CreationTime: &epoch}, Value: "later",
+		}
+		require.NoError(t, g.Queue("q").Send(must(m.MarshalBinary()), now()))
+	}
+	g.restart()
+	require.Empty(t, g.damaged)
+	require.Equal(t, 2, g.Queue("q").Len())
+	c := g.gets("q", amqpjms.Link{})
+	for _, want := range []bool{true, false} {
+		_, ok := c.Next(now().Add(5 * time.Second))
+		require.Equal(t, want, ok)
+	}
 }
 
 func TestOnlyDurableMessagesOfLastingQueuesSurvive(t *testing.T) {
