@@ -93,13 +93,13 @@ func TestIdleTimeoutCountsFromLastByte(t *testing.T) {
 		})
 		g.publish("q", "slow")
 		for range 5 {
-			time.Sleep(timeout - 1)
+			time.Sleep(timeout - time.Nanosecond)
 			g.broker.Heartbeat()
 		}
-		time.Sleep(timeout - 1)
+		time.Sleep(timeout - time.Nanosecond)
 		require.Equal(t, "slow", g.handled.String())
 		require.NotContains(t, g.logs.String(), "connection lost")
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		require.Contains(t, g.logs.String(), "connection lost")
 	})
 }
