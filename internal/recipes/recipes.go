@@ -110,9 +110,19 @@ func text(v amqpjms.Value) string {
 // Bridge moves the messages of a queue from one broker to the queue of that name at another, until ctx ends.
 // A message that is expired, unsupported or malformed goes to dead, at the first broker, as does a request whose
 // answer does not come or cannot be passed back. After any other error the message is retried without limit.
+//
+// Service Bus stores every message, whatever its header says, so copies from there are made persistent. Leave that
+// step out if the second broker is Broker-J with its memory store, which refuses persistent messages.
 func Bridge(ctx context.Context, from, to *amqpjms.Client, queue, dead amqpjms.Destination) error {
 	options := &amqpjms.ConsumeOptions{Handlers: 16, DeadLetter: dead}
 	return from.Consume(ctx, amqpjms.Consumer{Destination: queue}, options, func(ctx context.Context, v amqpjms.View) error {
+		if from.Peer().Product == amqpjms.ServiceBus().Product {
+			var err error
+			v, err = persistent(from, queue, v)
+			if err != nil {
+				return amqpjms.Permanent(err)
+			}
+		}
 		if replyTo, _ := v.ReplyTo(); !replyTo.Kind.IsTemporary() {
 			return giveUpIfFinal(to.Resend(ctx, queue, v, nil))
 		}
@@ -140,20 +150,35 @@ func Bridge(ctx context.Context, from, to *amqpjms.Client, queue, dead amqpjms.D
 // ForClassic returns a message that the Client from has received from a queue, without the annotations of RabbitMQ and
 // Service Bus that keep ActiveMQ Classic from reading it. A bridge to Classic passes the result to Resend.
 func ForClassic(from *amqpjms.Client, queue amqpjms.Destination, v amqpjms.View) (amqpjms.View, error) {
+	return changed(from, queue, v, amqpjms.Change{Annotations: []amqpjms.Entry{
+		{Name: "x-opt-deaths"}, {Name: "x-opt-enqueued-time"}, {Name: "x-opt-locked-until"},
+	}})
+}
+
+// persistent returns a message that the Client from has received from a queue, with the mode Persistent.
+func persistent(from *amqpjms.Client, queue amqpjms.Destination, v amqpjms.View) (amqpjms.View, error) {
 	var raw amqpjms.RawMessage
 	if err := raw.Parse(v.Encoded()); err != nil {
 		return amqpjms.View{}, err
 	}
-	remove := amqpjms.Change{Annotations: []amqpjms.Entry{
-		{Name: "x-opt-deaths"}, {Name: "x-opt-enqueued-time"}, {Name: "x-opt-locked-until"},
-	}}
-	changed, err := remove.AppendTo(nil, &raw)
+	raw.Header.Mode = amqpjms.Persistent
+	return changed(from, queue, v, amqpjms.Change{Header: amqpjms.Some(raw.Header)})
+}
+
+// changed returns a received message with a change. It keeps an expiration that counts from the receipt, and a mode
+// that comes from the consumer's NodeDefault.
+func changed(from *amqpjms.Client, queue amqpjms.Destination, v amqpjms.View, change amqpjms.Change) (amqpjms.View, error) {
+	var raw amqpjms.RawMessage
+	if err := raw.Parse(v.Encoded()); err != nil {
+		return amqpjms.View{}, err
+	}
+	encoded, err := change.AppendTo(nil, &raw)
 	if err == nil {
-		err = raw.Parse(changed)
+		err = raw.Parse(encoded)
 	}
 	expiration, _ := v.Expiration() // Resend reports a malformed one
 	ttlStart := time.UnixMilli(expiration - int64(raw.Header.TTL.Or(0)))
-	return amqpjms.Consumer{Peer: from.Peer(), Destination: queue}.ViewRaw(&raw, ttlStart), err
+	return amqpjms.Consumer{Peer: from.Peer(), Destination: queue, NodeDefault: v.DeliveryMode()}.ViewRaw(&raw, ttlStart), err
 }
 
 // derive returns a new message with the body, type, group and properties of v, and a producer with its mode,

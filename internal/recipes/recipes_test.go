@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/amqpjmstest"
 	"github.com/stretchr/testify/assert"
@@ -20,10 +21,13 @@ type site struct {
 	broker *amqpjmstest.Broker
 }
 
-func newSite(t *testing.T) site {
+func newSite(t *testing.T) site { return newSiteOf(t, amqpjms.Peer{}) }
+
+// newSiteOf returns a site whose Client takes the broker for a peer.
+func newSiteOf(t *testing.T, peer amqpjms.Peer) site {
 	broker := amqpjmstest.NewBroker()
 	options := broker.Options()
-	options.Logger = slog.New(slog.DiscardHandler)
+	options.Peer, options.Logger = peer, slog.New(slog.DiscardHandler)
 	client, err := amqpjms.Dial(t.Context(), "amqp://test", options)
 	require.NoError(t, err)
 	t.Cleanup(func() {
@@ -147,4 +151,66 @@ func TestForClassicKeepsAnExpirationThatCountsFromReceipt(t *testing.T) {
 	expiration, err := v.Expiration()
 	require.NoError(t, err)
 	assert.EqualValues(t, 6000, expiration)
+}
+
+func TestForClassicKeepsAModeThatTheMessageDoesNotState(t *testing.T) {
+	var raw amqpjms.RawMessage
+	require.NoError(t, raw.Parse([]byte("\x00\x53\x77\xa1\x01x"))) // a text without a header
+	for _, mode := range []amqpjms.DeliveryMode{amqpjms.Persistent, amqpjms.NonPersistent} {
+		s := newSite(t)
+		v, err := ForClassic(s.Client, queue("orders"), amqpjms.Consumer{NodeDefault: mode}.ViewRaw(&raw, time.Now()))
+		require.NoError(t, err)
+		require.NoError(t, s.Resend(t.Context(), queue("orders"), v, nil))
+		assert.Equal(t, mode, s.broker.Messages(queue("orders"))[0].DeliveryMode())
+	}
+}
+
+func TestBridgeKeepsWhatItsSourceStores(t *testing.T) {
+	const persistent, nonPersistent = amqpjms.Persistent, amqpjms.NonPersistent
+	for name, row := range map[string]struct {
+		source amqpjms.Peer
+		header *amqp.MessageHeader
+		want   amqpjms.DeliveryMode
+	}{
+		"Service Bus, no header":          {amqpjms.ServiceBus(), nil, persistent},
+		"Service Bus, false and a ttl":    {amqpjms.ServiceBus(), &amqp.MessageHeader{Priority: 7, TTL: 2 * time.Hour}, persistent},
+		"another broker, no header":       {amqpjms.Artemis(), nil, nonPersistent},
+		"another broker, false and a ttl": {amqpjms.Artemis(), &amqp.MessageHeader{Priority: 7, TTL: 2 * time.Hour}, nonPersistent},
+		"another broker, true":            {amqpjms.Artemis(), &amqp.MessageHeader{Priority: 7, Durable: true}, persistent},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				near, far := newSiteOf(t, row.source), newSite(t)
+				near.sendBare(t, "orders", &amqp.Message{Header: row.header, Data: [][]byte{[]byte("apples")}})
+				original := near.broker.Messages(queue("orders"))[0]
+				time.Sleep(time.Minute)
+				go func() {
+					assert.NoError(t, Bridge(t.Context(), near.Client, far.Client, queue("orders"), queue("dead")))
+				}()
+				require.Equal(t, []string{"apples"}, far.texts(t, "orders"))
+
+				copied := far.broker.Messages(queue("orders"))[0]
+				assert.Equal(t, row.want, copied.DeliveryMode())
+				assert.Equal(t, original.Priority(), copied.Priority())
+				want, _ := original.Expiration()
+				got, err := copied.Expiration()
+				require.NoError(t, err)
+				assert.Equal(t, want, got)
+			})
+		})
+	}
+}
+
+// sendBare sends a message as a program without this package does.
+func (s site) sendBare(t *testing.T, to string, m *amqp.Message) {
+	socket, err := s.broker.Options().DialContext(t.Context(), "tcp", "test")
+	require.NoError(t, err)
+	conn, err := amqp.NewConn(t.Context(), socket, nil)
+	require.NoError(t, err)
+	defer conn.Close()
+	session, err := conn.NewSession(t.Context(), nil)
+	require.NoError(t, err)
+	sender, err := session.NewSender(t.Context(), to, nil)
+	require.NoError(t, err)
+	require.NoError(t, sender.Send(t.Context(), m, nil))
 }
