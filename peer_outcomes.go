@@ -1,6 +1,7 @@
 package amqpjms
 
 import (
+	"errors"
 	"net/url"
 	"strings"
 
@@ -12,6 +13,12 @@ import (
 // releasesBeforeDetach reports whether the peer releases a message before it detaches the link because of it.
 // See incoming_link_transfer in rabbit_amqp_session.erl of RabbitMQ 4.0 to 4.3.
 func (p *Peer) releasesBeforeDetach() bool { return p.Product == productRabbitMQ }
+
+// mayCloseForSize reports whether err can be the peer's answer to a message that is too large for a limit which it does
+// not announce. Classic applies wireFormat.maxFrameSize to whole messages, and ships with 10 MiB.
+func (p *Peer) mayCloseForSize(size int, err error) bool {
+	return p.Product == productActiveMQ && size > 10<<20 && errors.As(err, new(*amqp.ConnError)) && isCondition(err, amqp.ErrCondDecodeError)
+}
 
 // otherExchange returns the exchange in an address of RabbitMQ, unless that is amq.topic or there is none.
 func otherExchange(address string) (name string, ok bool) {

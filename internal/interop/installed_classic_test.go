@@ -1,0 +1,128 @@
+//go:build interop
+
+package interop
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// These tests show what two settings of Classic's shipped activemq.xml do to a Client, and the remedies in the manual.
+
+// The subscriber handles nothing until the whole burst is at the broker, which drops the oldest messages of a backlog.
+func TestShippedClassicDropsSubscribersBurst(t *testing.T) {
+	t.Parallel()
+	const burst = 3000
+	for name, row := range map[string]struct {
+		durable bool
+		held    int
+		loses   bool
+	}{
+		"default":              {loses: true},
+		"durable":              {durable: true},
+		"held above the burst": {held: burst + 100},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := installedActiveMQ().site(t)
+			topic, from := s.durable(t)
+			if !row.durable {
+				from = topic.consumer()
+			}
+			sent := make(chan struct{})
+			subscriber := s.serviceWith(t, amqpjms.ClientOptions{ClientID: rand.Text()})
+			in := subscriber.start(t, from, amqpjms.ConsumeOptions{Held: row.held}, func(ctx context.Context, _ amqpjms.View) error {
+				select {
+				case <-sent:
+				case <-ctx.Done():
+				}
+				return nil
+			}).attached(t, 1)
+
+			p, publisher := topic.producer(), s.service(t)
+			p.Mode = amqpjms.NonPersistent
+			for range burst {
+				publisher.send(t, p, amqpjms.NewText("news"))
+			}
+			publisher.send(t, p, amqpjms.NewText("end"))
+			close(sent)
+
+			got := 0
+			for textIn(in.next(t)) != "end" {
+				got++
+			}
+			if row.loses {
+				assert.Less(t, got, burst/2)
+			} else {
+				assert.Equal(t, burst, got)
+			}
+			assert.NoError(t, subscriber.Status().Err)
+		})
+	}
+}
+
+// shippedLimit is wireFormat.maxFrameSize, which limits whole messages.
+const shippedLimit = 10 << 20
+
+func textOfSize(n int) *amqpjms.Message { return amqpjms.NewText(strings.Repeat("x", n)) }
+
+func TestShippedClassicEndsConnectionForLargeMessage(t *testing.T) {
+	t.Parallel()
+	type send func(ctx context.Context, c service, p amqpjms.Producer, m *amqpjms.Message) error
+	for name, send := range map[string]send{
+		"Send": func(ctx context.Context, c service, p amqpjms.Producer, m *amqpjms.Message) error {
+			_, err := c.Send(ctx, p, m)
+			return err
+		},
+		"SendAll": func(ctx context.Context, c service, p amqpjms.Producer, m *amqpjms.Message) error {
+			_, err := c.SendAll(ctx, p, []*amqpjms.Message{m})
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := installedActiveMQ().site(t)
+			q, c := s.node(t, "queue"), s.service(t)
+			require.NoError(t, send(patiently(t), c, q.producer(), textOfSize(shippedLimit-1000)))
+
+			err := send(patiently(t), c, q.producer(), textOfSize(11_000_000))
+			require.ErrorIs(t, err, amqpjms.ErrOutcomeUnknown)
+			assert.Regexp(t, `amqp:decode-error.* 11000\d{3} bytes.*wireFormat\.maxFrameSize`, err.Error())
+		})
+	}
+}
+
+// A lost connection does not count as an attempt, so the handler must not lose it.
+func TestShippedClassicLargeOutputStopsQueue(t *testing.T) {
+	t.Parallel()
+	for _, checksSize := range []bool{false, true} {
+		t.Run(fmt.Sprint("checksSize=", checksSize), func(t *testing.T) {
+			s := installedActiveMQ().site(t)
+			q, outputs, dead := s.queue(t, s.name), s.queue(t, s.name+".out"), s.queue(t, s.name+".dead")
+			c, observer := s.service(t), s.service(t)
+			observer.sendTexts(t, q, "large", "small")
+			sizes := map[string]int{"large": shippedLimit + 1, "small": 1}
+			in := c.start(t, q.consumer(), amqpjms.ConsumeOptions{Attempts: 1, DeadLetter: dead.destination}, func(ctx context.Context, v amqpjms.View) error {
+				size := sizes[textIn(v)]
+				if checksSize && size > shippedLimit {
+					return amqpjms.Permanent(fmt.Errorf("output of %d bytes", size))
+				}
+				_, err := c.Send(ctx, outputs.producer(), textOfSize(size))
+				return amqpjms.Permanent(err)
+			})
+			if !checksSize {
+				in.expect(t, "large", "large", "large")
+				return
+			}
+			in.expect(t, "large", "small")
+			observer.mailbox(t, dead.consumer()).expect(t, "large")
+			observer.mailbox(t, outputs.consumer()).expect(t, "x")
+			assert.Zero(t, c.Status().Reconnects)
+		})
+	}
+}
