@@ -184,7 +184,7 @@ func (c *committer) try(ctx context.Context, units []*txUnit, singly bool) (fail
 	}
 	v.cause = cmp.Or(v.cause, ctx.Err())
 	if v.cause == nil && k.lost() { // which is not the fault of a unit
-		v.cause = k.lossError()
+		v.cause = k.explainSize(largestSent(failed), k.lossError())
 	}
 	return failed, v
 }
@@ -364,6 +364,18 @@ func (r *txRoute) failedWith(is func(error) bool) bool {
 // hasSent reports whether any output has begun to leave.
 func (r *txRoute) hasSent() bool {
 	return slices.ContainsFunc(r.verdicts, func(v verdict) bool { return v.fate != fateUnsent })
+}
+
+// largestSent returns the size of the largest output that has begun to leave.
+func largestSent(routes []*txRoute) (size int) {
+	for _, r := range routes {
+		for i, v := range r.verdicts {
+			if v.fate != fateUnsent {
+				size = max(size, len(r.outputs[i].encoded))
+			}
+		}
+	}
+	return size
 }
 
 // noteDoubts marks the units with an output that a rollback may not undo.
