@@ -364,9 +364,10 @@ func expiration(absolute number, ttl Opt[uint32], received time.Time) (int64, er
 }
 
 // DelayRequest returns the message's request for delayed delivery, in any form; AMQ_SCHEDULED_DELAY
-// always counts, even as a decimal string. A relative delay counts from a creation-time above 0, or else
-// from arrived, when the broker received the message. Pass the same time in each call for a message, or such
-// a delay never ends. If there is a request, errors are those of [View.DeliveryTime]. It does not allocate.
+// always counts, even as a decimal string. A relative delay counts from the creation-time. If that is missing
+// or not above 0, it counts from arrived, when the broker received the message, provided that arrived is not zero.
+// Pass the same time in each call for a message, or such a delay never ends. If there is a request, errors are
+// those of [View.DeliveryTime]. It does not allocate.
 func (m *RawMessage) DelayRequest(arrived time.Time) (DelayRequest, error) {
 	d, err := m.delays(true, false)
 	if err != nil {
