@@ -10,6 +10,8 @@ import (
 // An int would overflow here on a 32-bit system, and the handlers would wait for good.
 func TestPaceCountsBeyond32Bits(t *testing.T) {
 	q := &commitQueue{run: &workRun{workSetup: workSetup{Workers: &Workers{Grace: defaultGrace}, listener: func(View, error) {}}}}
-	q.calls = math.MaxInt32
-	require.False(t, q.listenerLags())
+	for _, calls := range []int64{math.MaxInt32, math.MaxInt32 + 1} {
+		q.calls = calls
+		require.False(t, q.listenerLags(), calls)
+	}
 }
