@@ -44,7 +44,8 @@ func TestSteadyState(t *testing.T) {
 		"ever new groups":   {messages, pause, everNewGroups},
 		"requests":          {messages, pause, requests},
 		"redeliveries":      {messages, pause, redeliveries},
-		"transactions":      {messages, pause, transactions},
+		"Transact":          {messages, pause, transactedSends},
+		"ConsumeTx":         {messages, pause, transactedDeliveries},
 		"an idle month":     {int(month / heartbeat / 3), heartbeat, heartbeats},
 	}, func(t *testing.T, g *rig, r routine) {
 		g.options.Conn.IdleTimeout = 0                                    // the default
@@ -132,19 +133,26 @@ func redeliveries(g *rig, done *atomic.Int64) func(int) error {
 	return g.deliverNumbered
 }
 
-func transactions(g *rig, done *atomic.Int64) func(int) error {
+// Each kind of transaction has a row of its own. If two ran at once, the Client would attach links for the second.
+func transactedSends(g *rig, done *atomic.Int64) func(int) error {
 	g.dial()
-	g.serve("out", nil, counting(done))
-	inBackground(func() error {
-		options := &amqpjms.ConsumeOptions{Settled: func(amqpjms.View, error) {}}
-		return g.ConsumeTx(g.t.Context(), fromQueue("q"), options, relay)
-	})
+	g.serve("q", nil, counting(done))
 	return func(int) error {
 		return g.Transact(g.t.Context(), func(tx *amqpjms.Tx) error {
 			_, err := tx.Send(toQueue("q"), amqpjms.NewText("order"))
 			return err
 		})
 	}
+}
+
+func transactedDeliveries(g *rig, done *atomic.Int64) func(int) error {
+	g.dial()
+	g.serve("out", nil, counting(done))
+	inBackground(func() error {
+		options := &amqpjms.ConsumeOptions{Settled: func(amqpjms.View, error) {}}
+		return g.ConsumeTx(g.t.Context(), fromQueue("q"), options, relay)
+	})
+	return g.deliverNumbered
 }
 
 // The broker's heartbeats are all that keeps the connection.
