@@ -228,6 +228,7 @@ func TestLinksLeaveNothingBehind(t *testing.T) {
 		consume(t, c, amqpjms.Consumer{Destination: orders()}, nil, func(ctx context.Context, v amqpjms.View) error {
 			return c.Reply(ctx, v, amqpjms.NewText("reply"))
 		})
+		synctest.Wait() // or Close could come before a subscriber has started
 		_, err := c.Request(t.Context(), amqpjms.Producer{Destination: orders()}, amqpjms.NewText("request"))
 		require.NoError(t, err)
 		require.NoError(t, c.Close(t.Context()))
