@@ -17,7 +17,11 @@ func (p *Peer) releasesBeforeDetach() bool { return p.Product == productRabbitMQ
 // mayCloseForSize reports whether err can be the peer's answer to a message that is too large for a limit which it does
 // not announce. Classic applies wireFormat.maxFrameSize to whole messages, and ships with 10 MiB.
 func (p *Peer) mayCloseForSize(size int, err error) bool {
-	return p.Product == productActiveMQ && size > 10<<20 && errors.As(err, new(*amqp.ConnError)) && isCondition(err, amqp.ErrCondDecodeError)
+	if p.Product != productActiveMQ || size <= 10<<20 {
+		return false
+	}
+	var closed *amqp.ConnError
+	return errors.As(err, &closed) && closed.RemoteErr != nil && closed.RemoteErr.Condition == amqp.ErrCondDecodeError
 }
 
 // otherExchange returns the exchange in an address of RabbitMQ, unless that is amq.topic or there is none.
