@@ -1,7 +1,6 @@
 package amqpjms
 
 import (
-	"io"
 	"testing"
 
 	"github.com/Azure/go-amqp"
@@ -24,7 +23,7 @@ func TestOnlyClassicsCloseForALargeMessageIsBlamedOnSize(t *testing.T) {
 		"another product":    {Artemis(), limit + 1, closed, false},
 		"another condition":  {ActiveMQ(), limit + 1, &amqp.ConnError{RemoteErr: &amqp.Error{Condition: amqp.ErrCondConnectionForced}}, false},
 		"only the link ends": {ActiveMQ(), limit + 1, &amqp.LinkError{RemoteErr: decodeError}, false},
-		"the network fails":  {ActiveMQ(), limit + 1, io.EOF, false},
+		"the network fails":  {ActiveMQ(), limit + 1, &amqp.ConnError{}, false},
 		"no error":           {ActiveMQ(), limit + 1, nil, false},
 	} {
 		assert.Equal(t, row.want, row.peer.mayCloseForSize(row.size, row.err), name)
