@@ -154,7 +154,7 @@ func TestClientOutlivesEndedSessions(t *testing.T) {
 
 // Without auto-creation, Artemis rejects a reply on a link that is older than the deletion of its queue, and gives no
 // standard condition for that.
-func TestClientDropsReplyToDeletedQueueAtArtemis(t *testing.T) {
+func TestClientDropsLateReplyAtArtemis(t *testing.T) {
 	type responder func(ctx context.Context, c service, from amqpjms.Consumer, o *amqpjms.ConsumeOptions, before func(amqpjms.View)) error
 	responders := map[string]responder{
 		"Consume": func(ctx context.Context, c service, from amqpjms.Consumer, o *amqpjms.ConsumeOptions, before func(amqpjms.View)) error {
