@@ -485,6 +485,9 @@ func (d *dialer) newConnection(e endpoint.Endpoint, conn *amqp.Conn, t *transpor
 	if k.mayHave((*Peer).drainsWhenFull) || drainsWithoutConsumer(conn.Properties()) {
 		t.IgnoreDrains()
 	}
+	if peer.usesNagle() { // a chosen Peer says nothing about the socket
+		t.AcknowledgeReads()
+	}
 	k.start(min(t.Peer().Sessions, int(cmp.Or(d.options.Conn.MaxSessions, math.MaxUint16))))
 	return k
 }

@@ -46,6 +46,7 @@ type stallingConn struct {
 	turn   chan struct{}
 	closed chan struct{}
 	once   sync.Once
+	broken error // if not nil, writes fail with it, while reads go on
 }
 
 func stalling(c net.Conn) *stallingConn {
@@ -57,6 +58,9 @@ func (c *stallingConn) Write(b []byte) (int, error) {
 	case c.turn <- struct{}{}:
 		<-c.turn
 	case <-c.closed:
+	}
+	if c.broken != nil {
+		return 0, c.broken
 	}
 	return c.Conn.Write(b)
 }

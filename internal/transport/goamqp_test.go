@@ -103,6 +103,14 @@ func TestGoAMQPNeedsChanges(t *testing.T) {
 			require.ErrorIs(d.t, d.session.Close(d.soon()), context.DeadlineExceeded)
 			return len(d.heard(0)) > 0
 		},
+		"heartbeat after a read": func(d *duet) bool {
+			d.receiver()
+			if d.wrapped != nil {
+				d.wrapped.AcknowledgeReads()
+			}
+			d.say(only + someMessage)
+			return len(d.heard(0)) > 0
+		},
 		"heartbeats without a WriteTimeout": func(d *duet) bool {
 			time.Sleep(2 * time.Hour)
 			return len(d.heard(0)) > 1
