@@ -38,7 +38,8 @@ type speedTable struct {
 	paired.Settings
 	head  []string
 	rows  [][]string
-	limit int // the side that is the limit, or 0
+	limit int  // the side that is the limit, or 0
+	timed bool // a cell has the time of a call, not a rate
 }
 
 func speedSettings(b *testing.B) paired.Settings {
@@ -54,6 +55,13 @@ func newSpeedTable(s paired.Settings, unit, ours string, peers ...string) *speed
 		head = append(head, peer, "speedup")
 	}
 	return &speedTable{Settings: s, head: head}
+}
+
+// newTimeTable is like newSpeedTable, for laps whose costs count calls.
+func newTimeTable(s paired.Settings, ours string, peers ...string) *speedTable {
+	t := newSpeedTable(s, "", ours, peers...)
+	t.head[0], t.timed = "milliseconds for one call", true
+	return t
 }
 
 // addLimit adds two columns for a last side, which is the limit of the broker and the machine.
@@ -75,7 +83,7 @@ func (t *speedTable) compare(name string, sides ...func() cost) {
 			times[side] = append(times[side], c.elapsed.Seconds()/float64(c.messages))
 			cpus = append(cpus, float64(c.cpu.Microseconds())/float64(c.messages))
 		}
-		row = append(row, fmt.Sprintf("%s (%s µs)", paired.Whole(1/paired.Median(times[side])), paired.Whole(paired.Median(cpus))))
+		row = append(row, t.cell(paired.Median(times[side]), paired.Median(cpus)))
 		switch side {
 		case 0:
 		case t.limit:
@@ -86,6 +94,14 @@ func (t *speedTable) compare(name string, sides ...func() cost) {
 		}
 	}
 	t.rows = append(t.rows, row)
+}
+
+// cell formats the time of one message or call.
+func (t *speedTable) cell(seconds, cpuMicroseconds float64) string {
+	if t.timed {
+		return paired.Figure(1000 * seconds)
+	}
+	return fmt.Sprintf("%s (%s µs)", paired.Whole(1/seconds), paired.Whole(cpuMicroseconds))
 }
 
 func (t *speedTable) print() { fmt.Print(paired.Table(t.head, t.rows)) }

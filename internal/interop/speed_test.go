@@ -58,12 +58,6 @@ func BenchmarkClient(b *testing.B) {
 	t.compare("consume with Settled, 256 B", k.consuming(small, ours.consumeSettled, plain.consume, jms(url, "consume"), limit.consume)...)
 	t.compare("send, 1 MiB", k.sending(large, ours.send, plain.send, jms(url, "send"))...)
 	t.compare("consume, 1 MiB", k.consuming(large, ours.consume, plain.consume, jms(url, "consume"))...)
-
-	requests, responder := traffic{amqpjms.Queue.Named("requests"), settings.Scaled(1500), 256, 1}, dialSide(b, url)
-	go responder.Consume(b.Context(), amqpjms.Consumer{Destination: requests.queue}, nil, func(ctx context.Context, v amqpjms.View) error {
-		return responder.Reply(ctx, v, amqpjms.NewText("done"))
-	})
-	t.compare("one request at a time", func() cost { return ours.request(b, requests) }, func() cost { return plain.request(b, requests) })
 	t.print()
 
 	t = newSpeedTable(settings, "messages", "`Resend`", "`Forward`")
@@ -156,13 +150,6 @@ func (c clientSide) send(b *testing.B, w traffic) cost {
 	})
 }
 
-func (c clientSide) request(b *testing.B, w traffic) cost {
-	return w.each(b, func(n int64, body []byte) error {
-		_, err := c.Request(b.Context(), amqpjms.Producer{Destination: w.queue}, c.message(n, body))
-		return err
-	})
-}
-
 func (c clientSide) consume(b *testing.B, w traffic) cost { return c.consumeWith(b, w, nil) }
 
 func (c clientSide) consumeSettled(b *testing.B, w traffic) cost {
@@ -191,43 +178,27 @@ type plainSide struct {
 	peer amqpjms.Peer
 }
 
-func (p plainSide) sender(b *testing.B, w traffic, replyTo amqpjms.Destination) func(n int64, body []byte) error {
-	producer := amqpjms.Producer{Peer: p.peer, Destination: w.queue}
+func (p plainSide) sender(b *testing.B, w traffic) (*amqp.Sender, *amqp.Session) {
 	session, err := p.conn.NewSession(b.Context(), nil)
 	require.NoError(b, err)
 	sender, err := session.NewSender(b.Context(), must(p.peer.Address(w.queue)), &amqp.SenderOptions{TargetCapabilities: []string{"queue"}})
 	require.NoError(b, err)
-	return func(n int64, body []byte) error {
-		m := &amqp.Message{Data: [][]byte{body}, ApplicationProperties: map[string]any{"region": "north", "n": n, "urgent": true}}
-		if !replyTo.IsZero() {
-			assert.NoError(b, amqpjms.Editor{}.SetReplyTo(m, replyTo))
-		}
-		if _, err := producer.Prepare(m, time.Now()); err != nil {
-			return err
-		}
-		return amqpjms.Send(context.Background(), sender, m)
-	}
+	return sender, session
+}
+
+// message returns a message that is prepared for the queue.
+func (p plainSide) message(b *testing.B, w traffic, n int64, body []byte) *amqp.Message {
+	m := &amqp.Message{Data: [][]byte{body}, ApplicationProperties: map[string]any{"region": "north", "n": n, "urgent": true}}
+	_, err := amqpjms.Producer{Peer: p.peer, Destination: w.queue}.Prepare(m, time.Now())
+	assert.NoError(b, err)
+	return m
 }
 
 func (p plainSide) send(b *testing.B, w traffic) cost {
-	return w.each(b, p.sender(b, w, amqpjms.Destination{}))
-}
-
-func (p plainSide) request(b *testing.B, w traffic) cost {
-	ctx := context.Background()
-	replies, err := amqpjms.Consumer{Peer: p.peer, Destination: amqpjms.Destination{Kind: amqpjms.TemporaryQueue}}.Open(ctx, p.conn, 1, prefetch)
-	require.NoError(b, err)
-	defer replies.Leave(ctx)
-	send := p.sender(b, w, replies.Destination)
+	sender, session := p.sender(b, w)
+	defer session.Close(b.Context())
 	return w.each(b, func(n int64, body []byte) error {
-		if err := send(n, body); err != nil {
-			return err
-		}
-		m, err := replies.Receiver.Receive(ctx, nil)
-		if err != nil {
-			return err
-		}
-		return replies.Receiver.AcceptMessage(ctx, m)
+		return amqpjms.Send(context.Background(), sender, p.message(b, w, n, body))
 	})
 }
 

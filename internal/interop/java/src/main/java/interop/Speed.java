@@ -3,20 +3,24 @@ package interop;
 import jakarta.jms.BytesMessage;
 import jakarta.jms.CompletionListener;
 import jakarta.jms.Connection;
+import jakarta.jms.DeliveryMode;
 import jakarta.jms.Message;
 import jakarta.jms.MessageConsumer;
 import jakarta.jms.MessageProducer;
 import jakarta.jms.Queue;
 import jakarta.jms.Session;
+import jakarta.jms.TemporaryQueue;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Scanner;
+import java.util.UUID;
 import java.util.concurrent.Semaphore;
 import org.apache.qpid.jms.JmsConnectionFactory;
 
 /**
- * Qpid JMS's side of BenchmarkClient. It reads lines of "URL send|consume|batches QUEUE COUNT SIZE IN-FLIGHT", and answers each
- * with the elapsed time and its own CPU time, in nanoseconds. For batches, IN-FLIGHT is how many messages it acknowledges at once.
+ * Qpid JMS's side of BenchmarkClient and BenchmarkClientCalls. It reads lines of "URL OP QUEUE COUNT SIZE IN-FLIGHT", and answers
+ * each with the elapsed time and its own CPU time, in nanoseconds. For the OP batches, IN-FLIGHT is how many messages it
+ * acknowledges at once. For send-few, it is how many it sends before it waits for all their outcomes.
  */
 public final class Speed {
     private Speed() {}
@@ -30,7 +34,7 @@ public final class Speed {
                     connections.put(url, new JmsConnectionFactory(url).createConnection());
                     connections.get(url).start();
                 }
-                lap(connections.get(url), in.next(), in.next(), in.nextInt(), in.nextInt(), in.nextInt());
+                lap(url, connections.get(url), in.next(), in.next(), in.nextInt(), in.nextInt(), in.nextInt());
             }
         } finally {
             for (Connection connection : connections.values()) {
@@ -39,14 +43,18 @@ public final class Speed {
         }
     }
 
-    private static void lap(Connection connection, String op, String name, int count, int size, int inFlight) throws Exception {
+    private static void lap(String url, Connection connection, String op, String name, int count, int size, int inFlight) throws Exception {
         String cost;
         try (Session session = connection.createSession(op.equals("batches") ? Session.CLIENT_ACKNOWLEDGE : Session.AUTO_ACKNOWLEDGE)) {
             Queue queue = session.createQueue(name);
-            MessageProducer producer = op.equals("send") ? session.createProducer(queue) : null; // the Go sides' links are open too
+            // The Go sides' links are open before the lap too.
+            MessageProducer producer = op.startsWith("send") || op.endsWith("request") ? session.createProducer(queue) : null;
+            TemporaryQueue temporary = op.equals("request") ? session.createTemporaryQueue() : null;
+            MessageConsumer replies = temporary == null ? null : session.createConsumer(temporary);
+            byte[] body = new byte[size];
             long cpu = cpu(), start = System.nanoTime();
             switch (op) {
-                case "send" -> send(session, producer, count, new byte[size], inFlight);
+                case "send" -> send(session, producer, count, body, inFlight);
                 case "consume" -> consume(session.createConsumer(queue), count, size);
                 case "batches" -> {
                     try (MessageConsumer consumer = session.createConsumer(queue)) {
@@ -55,9 +63,34 @@ public final class Speed {
                         }
                     }
                 }
+                case "send-few" -> {
+                    for (int left = count; left > 0; left -= inFlight) {
+                        send(session, producer, inFlight, body, inFlight);
+                    }
+                }
+                case "request" -> {
+                    for (int i = 0; i < count; i++) {
+                        ask(producer, message(session, i, body), temporary, replies);
+                    }
+                }
+                case "named-request" -> {
+                    for (int i = 0; i < count; i++) {
+                        askBySelector(session, producer, message(session, i, body), session.createQueue(name + ".replies"));
+                    }
+                }
+                case "program" -> {
+                    for (int i = 0; i < count; i++) {
+                        connectAndSend(url, name, i, body);
+                    }
+                }
+                case "disconnect" -> connection.close();
                 default -> throw new IllegalArgumentException(op);
             }
             cost = (System.nanoTime() - start) + " " + (cpu() - cpu);
+            if (temporary != null) {
+                replies.close();
+                temporary.delete();
+            }
         }
         System.out.println(cost); // only now, or the consumer could take messages of the next lap
     }
@@ -82,14 +115,41 @@ public final class Speed {
         };
         for (long i = 0; i < count; i++) {
             room.acquire();
-            BytesMessage m = session.createBytesMessage();
-            m.writeBytes(body);
-            m.setStringProperty("region", "north");
-            m.setLongProperty("n", i);
-            m.setBooleanProperty("urgent", true);
-            producer.send(m, confirmed);
+            producer.send(message(session, i, body), confirmed);
         }
         room.acquire(inFlight);
+    }
+
+    private static Message message(Session session, long n, byte[] body) throws Exception {
+        BytesMessage m = session.createBytesMessage();
+        m.writeBytes(body);
+        m.setStringProperty("region", "north");
+        m.setLongProperty("n", n);
+        m.setBooleanProperty("urgent", true);
+        return m;
+    }
+
+    private static void ask(MessageProducer producer, Message request, Queue replyTo, MessageConsumer replies) throws Exception {
+        request.setJMSReplyTo(replyTo);
+        producer.send(request, DeliveryMode.NON_PERSISTENT, Message.DEFAULT_PRIORITY, Message.DEFAULT_TIME_TO_LIVE);
+        if (replies.receive(60_000) == null) {
+            throw new IllegalStateException("no reply");
+        }
+    }
+
+    private static void askBySelector(Session session, MessageProducer producer, Message request, Queue replyTo) throws Exception {
+        String id = UUID.randomUUID().toString();
+        request.setJMSCorrelationID(id);
+        try (MessageConsumer replies = session.createConsumer(replyTo, "JMSCorrelationID = '" + id + "'")) {
+            ask(producer, request, replyTo, replies);
+        }
+    }
+
+    private static void connectAndSend(String url, String queue, long n, byte[] body) throws Exception {
+        try (Connection connection = new JmsConnectionFactory(url).createConnection()) {
+            Session session = connection.createSession();
+            session.createProducer(session.createQueue(queue)).send(message(session, n, body));
+        }
     }
 
     /** Reads messages into one buffer, and returns the last. */
