@@ -38,6 +38,10 @@ type ConsumerStatus struct {
 	// Err says why the consumer is not attached, or that it is stalled. A consumer is stalled if it has
 	// finished no message for 30 s and can hold no more, because its messages wait for a retry or keep coming
 	// back after [ErrRedeliver].
+	//
+	// From RabbitMQ 4.3 on, a consumer is also stalled while it retries a message past the consumer timeout of a
+	// quorum queue; see docs/rabbitmq.md. Err is nil again once that message is settled. A slow first attempt
+	// does not set Err.
 	Err error
 
 	Held    int   // messages that are received and not settled

@@ -16,6 +16,7 @@ const (
 	stateReceived      = 0x23
 	stateAccepted      = 0x24
 	stateRejected      = 0x25
+	stateReleased      = 0x26
 	terminusTarget     = 0x29
 	targetCoordinator  = 0x30
 	controlDeclare     = 0x31
