@@ -76,6 +76,12 @@ func TestGoAMQPNeedsChanges(t *testing.T) {
 			d.say(list(performDetach, u(0)))
 			return len(result) == 1
 		},
+		"disposition after an end": func(d *duet) bool {
+			d.sender()
+			d.send(1)
+			d.say(list(performEnd, someError), outcome(0, 0, yes, accepted))
+			return d.conn.Err() == nil
+		},
 		"max-frame-size of 512": func(d *duet) bool { return d.last(performOpen).number(openMaxFrame, 0) == MinFrame },
 		"sole connection":       func(d *duet) bool { return d.last(performOpen).has(openDesired) },
 		"channel reused": func(d *duet) bool {
