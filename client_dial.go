@@ -359,9 +359,24 @@ func (d *dialer) open(ctx context.Context, e endpoint.Endpoint, hostName string)
 		err = fmt.Errorf("no AMQP handshake (check the port, and whether it needs amqps instead of amqp): %w", err)
 	case o.IdleTimeout > 0 && strings.HasSuffix(err.Error(), os.ErrDeadlineExceeded.Error()): // go-amqp hides the cause
 		err = fmt.Errorf("no answer in time (ClientOptions.Conn.IdleTimeout is %v): %w", o.IdleTimeout, err)
+	case t.HungUp():
+		err = hangUpError(err, e, len(sasl.Offered()) > 0)
 	}
 	answer.asked = ctx.Err() == nil && !sasl.Failed()
 	return nil, answer, fmt.Errorf("amqpjms: connect to %s: %w", e.Address(), err)
+}
+
+// hangUpError adds the likely cause to the error of a peer that has hung up during the handshake. That depends on whether
+// the peer has answered in AMQP. A proxy hangs up in the same way if its broker is down.
+func hangUpError(err error, e endpoint.Endpoint, answered bool) error {
+	check := "the port, and whether it needs amqps instead of amqp"
+	switch {
+	case answered: // as RabbitMQ does after the login
+		check = "that the virtual host exists, and that the user has rights in it"
+	case e.Secure: // as Broker-J does, which sends no TLS alert
+		check = "whether it needs a client certificate, and that yours is given, not expired, and from an authority that it trusts"
+	}
+	return fmt.Errorf("the peer hung up without a reason (unless the broker is down, check %s): %w", check, err)
 }
 
 // noMechanism starts an error of go-amqp that has no type.
@@ -439,6 +454,9 @@ func (d *dialer) socket(ctx context.Context, e endpoint.Endpoint) (net.Conn, err
 	alert := errors.As(err, &op) && op.Op == "remote error"
 	if secured.ConnectionState().Version == 0 && !alert && !errors.Is(err, context.Canceled) {
 		return nil, fmt.Errorf("no TLS handshake (check the port, and whether it needs amqp instead of amqps): %w", err)
+	}
+	if transport.IsHangUp(err) {
+		return nil, hangUpError(err, e, false)
 	}
 	return nil, err
 }

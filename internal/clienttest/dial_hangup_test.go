@@ -1,0 +1,77 @@
+package clienttest
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"io"
+	"net"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/require"
+)
+
+// A failingReader returns an error in place of the first read that contains a text.
+type failingReader struct {
+	net.Conn
+	at  string
+	err error
+}
+
+func (c failingReader) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if bytes.Contains(b[:n], []byte(c.at)) {
+		go func() { _, _ = io.Copy(io.Discard, c.Conn) }() // so that the peer gets on to its end
+		return 0, c.err
+	}
+	return n, err
+}
+
+func TestDialExplainsHangUp(t *testing.T) {
+	const port, certificate, virtualHost = "needs amqps", "client certificate", "virtual host"
+	const tlsChangeCipher, tlsData = "\x14\x03\x03\x00\x01", "\x17\x03\x03\x00" // the start of a record
+	reset := &net.OpError{Op: "read", Net: "tcp", Err: os.NewSyscallError("read", syscall.ECONNRESET)}
+	type row struct {
+		scheme, at string
+		err        error
+		want       string
+		hidden     bool // by go-amqp, in a ConnError
+	}
+	withRigs(t, map[string]row{
+		"at once":              {"amqp", "AMQP", io.EOF, port, false},
+		"a reset":              {"amqp", "AMQP", reset, port, false},
+		"after the login":      {"amqp", "\x00\x53\x10", io.EOF, virtualHost, false},
+		"after the open":       {"amqp", "\x00\x53\x11", io.EOF, virtualHost, true},
+		"in the TLS handshake": {"amqps", tlsChangeCipher, io.EOF, certificate, false},
+		"after that handshake": {"amqps", tlsData, io.EOF, certificate, false},
+		"another error":        {"amqp", "AMQP", io.ErrNoProgress, "", false},
+	}, func(t *testing.T, g *rig, row row) {
+		if row.scheme == "amqps" {
+			g.options.Conn.TLSConfig = g.serveTLS()
+			g.options.Conn.TLSConfig.MaxVersion = tls.VersionTLS12 // whose records show their types
+		}
+		dial := g.options.DialContext
+		g.options.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := dial(ctx, network, address)
+			return failingReader{conn, row.at, row.err}, err
+		}
+		err := g.dialURL(row.scheme + "://user:" + rigPassword + "@127.0.0.1")
+		require.NotErrorIs(t, err, amqpjms.ErrUnauthorized)
+		if row.hidden {
+			require.ErrorAs(t, err, new(*amqp.ConnError))
+		} else {
+			require.ErrorIs(t, err, row.err)
+		}
+		for _, cause := range []string{port, certificate, virtualHost} {
+			require.Equal(t, cause == row.want, strings.Contains(err.Error(), cause), "%q in %v", cause, err)
+		}
+		if row.want != "" {
+			require.ErrorContains(t, err, "unless the broker is down", "a proxy hangs up in the same way")
+		}
+	})
+}
