@@ -17,12 +17,14 @@ import (
 	"github.com/amqpjms/amqpjms"
 )
 
-// TestRabbitMQ runs the features and the census on two versions of RabbitMQ, from Debian packages. See README.md.
+// TestRabbitMQ runs the features and the census on two versions of RabbitMQ, from Debian packages, and the consumer
+// timeout on the newer one. See README.md.
 func TestRabbitMQ(t *testing.T) {
 	versions := []broker{rabbitMQ("4.0", "trixie"), rabbitMQ("4.3", "sid")}
 	for _, b := range versions {
 		t.Run("census-"+b.name, func(t *testing.T) { takeCensus(t, b) })
 	}
+	t.Run("consumer-timeout", func(t *testing.T) { checkConsumerTimeout(t, versions[1]) })
 	onEach(t, versions...)
 }
 

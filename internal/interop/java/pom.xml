@@ -87,6 +87,11 @@
       <artifactId>activemq-mqtt</artifactId>
       <version>${activemq.version}</version>
     </dependency>
+    <dependency>
+      <groupId>org.apache.activemq</groupId>
+      <artifactId>activemq-jaas</artifactId>
+      <version>${activemq.version}</version>
+    </dependency>
 
     <!-- Qpid Broker-J. -->
     <dependency>
@@ -107,6 +112,11 @@
     <dependency>
       <groupId>org.apache.qpid</groupId>
       <artifactId>qpid-broker-plugins-derby-store</artifactId>
+      <version>${broker-j.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.qpid</groupId>
+      <artifactId>qpid-broker-plugins-access-control</artifactId>
       <version>${broker-j.version}</version>
     </dependency>
 

@@ -14,15 +14,20 @@ public final class EmbeddedBrokerJ {
     public static void main(String[] args) throws Exception {
         int port = UntilClosed.port(args);
         String data = Options.of(args, "data").get("data");
+        run(port, data == null ? "broker-j.json" : "broker-j-persistent.json", data);
+    }
+
+    /** Runs a broker with the configuration in a resource. Its directory for data may be null. */
+    static void run(int port, String resource, String data) throws Exception {
         // For ${...} in the configuration.
-        System.setProperty("interop.port", args[0]);
+        System.setProperty("interop.port", String.valueOf(port));
         // Derby starts even for a broker in memory, and would write derby.log to the working directory.
         System.setProperty("derby.stream.error.method", "java.io.OutputStream.nullOutputStream");
         if (data != null) {
             System.setProperty("qpid.work_dir", data);
             System.setProperty("derby.system.home", data);
         }
-        URL configuration = EmbeddedBrokerJ.class.getResource(data == null ? "broker-j.json" : "broker-j-persistent.json");
+        URL configuration = EmbeddedBrokerJ.class.getResource(resource);
         new SystemLauncher().startup(Map.of(
                 "type", "Memory",
                 "initialConfigurationLocation", configuration.toExternalForm(),

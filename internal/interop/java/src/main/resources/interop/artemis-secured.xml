@@ -1,0 +1,59 @@
+<?xml version="1.0" encoding="UTF-8"?>
+<configuration xmlns="urn:activemq">
+  <core xmlns="urn:activemq:core">
+    <journal-type>NIO</journal-type>
+    <max-disk-usage>-1</max-disk-usage>
+    <jmx-management-enabled>false</jmx-management-enabled>
+    <uuid-namespace>uuid</uuid-namespace>
+    <acceptors>
+      <acceptor name="password">tcp://127.0.0.1:${interop.port}?protocols=AMQP;sslEnabled=true;keyStorePath=${interop.dir}/server.p12;keyStorePassword=secret</acceptor>
+      <acceptor name="certificate">tcp://127.0.0.1:${interop.certificatePort}?protocols=AMQP;sslEnabled=true;keyStorePath=${interop.dir}/server.p12;keyStorePassword=secret;needClientAuth=true;trustStorePath=${interop.dir}/trust.p12;trustStorePassword=secret;securityDomain=certificate;saslMechanisms=EXTERNAL</acceptor>
+    </acceptors>
+    <security-settings>
+      <security-setting match="orders">
+        <permission type="send" roles="sender"/>
+        <permission type="consume" roles="admin"/>
+      </security-setting>
+      <security-setting match="requests">
+        <permission type="send" roles="asker"/>
+        <permission type="consume" roles="worker"/>
+      </security-setting>
+      <security-setting match="in">
+        <permission type="send" roles="admin"/>
+        <permission type="consume" roles="mover"/>
+      </security-setting>
+      <security-setting match="out">
+        <permission type="send" roles="mover"/>
+        <permission type="consume" roles="admin"/>
+      </security-setting>
+      <security-setting match="dead">
+        <permission type="send" roles="mover"/>
+        <permission type="consume" roles="admin"/>
+      </security-setting>
+      <security-setting match="forbidden">
+        <permission type="consume" roles="admin"/>
+      </security-setting>
+      <security-setting match="news">
+        <permission type="send" roles="admin"/>
+        <permission type="consume" roles="subscriber"/>
+        <permission type="createDurableQueue" roles="subscriber"/>
+        <permission type="deleteDurableQueue" roles="subscriber"/>
+      </security-setting>
+      <security-setting match="uuid.#">
+        <permission type="send" roles="worker"/>
+        <permission type="consume" roles="asker"/>
+        <permission type="createAddress" roles="asker"/>
+        <permission type="createNonDurableQueue" roles="asker"/>
+      </security-setting>
+    </security-settings>
+    <addresses>
+      <address name="orders"><anycast><queue name="orders"/></anycast></address>
+      <address name="requests"><anycast><queue name="requests"/></anycast></address>
+      <address name="in"><anycast><queue name="in"/></anycast></address>
+      <address name="out"><anycast><queue name="out"/></anycast></address>
+      <address name="dead"><anycast><queue name="dead"/></anycast></address>
+      <address name="forbidden"><anycast><queue name="forbidden"/></anycast></address>
+      <address name="news"><multicast/></address>
+    </addresses>
+  </core>
+</configuration>

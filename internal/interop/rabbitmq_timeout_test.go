@@ -1,0 +1,73 @@
+//go:build interop
+
+package interop
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// checkConsumerTimeout has one message fail for longer than the consumer timeout of a quorum queue, and then sends 20 more.
+// It runs without a remedy, and with each one of docs/rabbitmq.md.
+func checkConsumerTimeout(t *testing.T, b broker) {
+	const timeout, later = 3 * time.Second, 20
+	lift := func(o *amqp.ReceiverOptions) {
+		o.Properties = map[string]any{"rabbitmq:consumer-timeout": uint32(math.MaxUint32)}
+	}
+	for name, row := range map[string]struct {
+		options amqpjms.ConsumeOptions
+		stalls  bool
+		dead    []string
+	}{
+		"no remedy":     {stalls: true},
+		"Attempts":      {options: amqpjms.ConsumeOptions{Attempts: 3}, dead: []string{"failing"}},
+		"link property": {options: amqpjms.ConsumeOptions{Link: lift}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := b.site(t)
+			arguments := map[string]any{"x-queue-type": "quorum", "x-consumer-timeout": timeout.Milliseconds()}
+			require.NoError(t, s.management.declare(patiently(t), s.name, arguments))
+			c, q, dead := s.service(t), declaredQueue(s.name), s.queue(t, s.name+".dead")
+
+			var handled atomic.Int32
+			var cured atomic.Bool
+			o := row.options
+			o.Handlers, o.DeadLetter = 4, dead.destination
+			c.start(t, q.consumer(), o, func(_ context.Context, v amqpjms.View) error {
+				if textIn(v) == "later" {
+					handled.Add(1)
+				} else if !cured.Load() {
+					return errors.New("the database is down")
+				}
+				return nil
+			})
+			c.sendTexts(t, q, "failing")
+			time.Sleep(3 * timeout)
+			c.sendTexts(t, q, slices.Repeat([]string{"later"}, later)...)
+
+			warnings := 0
+			if row.stalls {
+				warnings = 1
+				time.Sleep(timeout)
+				assert.Zero(t, handled.Load())
+				assert.ErrorContains(t, c.Status().Err, "consumer timeout")
+				cured.Store(true)
+			}
+			require.Eventually(t, func() bool { return handled.Load() == later }, 2*patience, 10*time.Millisecond)
+			assert.NoError(t, c.Status().Err)
+			assert.Equal(t, warnings, strings.Count(c.log.tail(), "consumer timeout"))
+			assert.Equal(t, row.dead, c.textsIn(t, dead.destination.Name))
+		})
+	}
+}

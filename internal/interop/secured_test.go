@@ -1,0 +1,180 @@
+//go:build interop
+
+package interop
+
+import (
+	"context"
+	"crypto/tls"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// TestSecured shows that the logins and rights of the manual work, and what a user sees if one is missing.
+func TestSecured(t *testing.T) {
+	t.Parallel()
+	all := []broker{activeMQ(), artemis(), brokerJ(), installedRabbitMQ()}
+	java, rabbitMQ := all[:3], all[3:]
+	rows := []struct {
+		name string
+		on   []broker
+		run  func(*securedSite, *testing.T)
+	}{
+		{"login by password", all, (*securedSite).loginByPassword},
+		{"login by certificate", all, (*securedSite).loginByCertificate},
+		{"request and reply", all, (*securedSite).requestAndReply},
+		{"durable subscription", java, (*securedSite).durableSubscription},
+		{"forbidden Send", all, (*securedSite).forbiddenSend},
+		{"forbidden output of a transaction", java, (*securedSite).forbiddenOutput},
+		{"amqp at a TLS port", all, (*securedSite).plainAtTLSPort},
+		{"unfit certificate", java, (*securedSite).unfitCertificate},
+		{"no rights in the virtual host", rabbitMQ, (*securedSite).forbiddenVirtualHost},
+	}
+	for _, b := range all {
+		t.Run(b.name, func(t *testing.T) {
+			s := startSecured(t, b)
+			for _, row := range rows {
+				if slices.ContainsFunc(row.on, func(on broker) bool { return on.name == b.name }) {
+					t.Run(row.name, func(t *testing.T) { row.run(s, t) })
+				}
+			}
+		})
+	}
+}
+
+func declaredQueue(name string) node { return node{destination: amqpjms.Queue.Named(name)} }
+
+// textsIn empties a queue.
+func (s service) textsIn(t *testing.T, queue string) (texts []string) {
+	t.Helper()
+	o := &amqpjms.ConsumeOptions{UntilEmpty: true}
+	require.NoError(t, s.Consume(patiently(t), declaredQueue(queue).consumer(), o, func(_ context.Context, v amqpjms.View) error {
+		texts = append(texts, textIn(v))
+		return nil
+	}))
+	return texts
+}
+
+// dialError returns why Dial fails, and logs it.
+func dialError(t *testing.T, url string, o amqpjms.ClientOptions) error {
+	t.Helper()
+	_, err := amqpjms.Dial(patiently(t), url, &o)
+	require.Error(t, err)
+	t.Log(err)
+	return err
+}
+
+func (s *securedSite) loginByPassword(t *testing.T) {
+	s.as(t, "sender").sendTexts(t, declaredQueue("orders"), "by password")
+	assert.Equal(t, []string{"by password"}, s.as(t, "admin").textsIn(t, "orders"))
+
+	url, o := s.byPassword("sender", "mistaken")
+	assert.ErrorIs(t, dialError(t, url, o), amqpjms.ErrUnauthorized)
+}
+
+func (s *securedSite) loginByCertificate(t *testing.T) {
+	as := func(user string) service {
+		url, o := s.byCertificate(issue(s.authority, user, time.Hour))
+		return dialService(t, url, o)
+	}
+	orders, sender := declaredQueue("orders"), as("sender")
+	sender.sendTexts(t, orders, "by certificate")
+	assert.Error(t, sender.Consume(patiently(t), orders.consumer(), nil, acceptAll), "the certificate's user may only send")
+	assert.Equal(t, []string{"by certificate"}, as("admin").textsIn(t, "orders"))
+}
+
+func (s *securedSite) requestAndReply(t *testing.T) {
+	s.as(t, "worker").respond(t, declaredQueue("requests"))
+	s.as(t, "asker").request(t, declaredQueue("requests"), amqpjms.Destination{}, 10)
+}
+
+func (s *securedSite) durableSubscription(t *testing.T) {
+	news := node{destination: amqpjms.Topic.Named(s.topicPrefix + "news")}
+	from := amqpjms.Consumer{Destination: news.destination, Subscription: "all", Durable: true}
+	admin, subscriber := s.as(t, "admin"), s.as(t, "subscriber")
+	subscriber.mailbox(t, from).stop()
+	admin.sendTexts(t, news, "kept")
+	subscriber.mailbox(t, from).expect(t, "kept").stop()
+
+	require.NoError(t, subscriber.Unsubscribe(patiently(t), from))
+	admin.sendTexts(t, news, "missed")
+	in := subscriber.mailbox(t, from)
+	admin.sendTexts(t, news, "new")
+	in.expect(t, "new")
+}
+
+func (s *securedSite) forbiddenSend(t *testing.T) {
+	var want error = amqpjms.ErrNotSent
+	if s.product == brokerJ().product { // which ends the session, and gives no outcome
+		want = amqpjms.ErrOutcomeUnknown
+	}
+	c := s.as(t, "subscriber")
+	_, err := c.Send(patiently(t), declaredQueue("forbidden").producer(), amqpjms.NewText("no"))
+	assert.ErrorIs(t, err, want)
+	assert.Regexp(t, "amqp:(unauthorized-access|not-allowed)", err)
+	assert.Empty(t, s.as(t, "admin").textsIn(t, "forbidden"))
+	assert.NoError(t, c.Status().Err)
+	assert.Zero(t, c.Status().Reconnects)
+}
+
+// Broker-J ends the session of a forbidden output, and can then still send a disposition on it.
+func (s *securedSite) forbiddenOutput(t *testing.T) {
+	const inputs = 200
+	admin, mover := s.as(t, "admin"), s.as(t, "mover")
+	var healthy, faulty []string
+	for n := 1; n <= inputs; n++ {
+		text := strconv.Itoa(n)
+		admin.sendTexts(t, declaredQueue("in"), text)
+		if n%20 == 0 {
+			faulty = append(faulty, text)
+		} else {
+			healthy = append(healthy, text)
+		}
+	}
+	o := &amqpjms.ConsumeOptions{Attempts: 3, DeadLetter: amqpjms.Queue.Named("dead"), UntilEmpty: true}
+	err := mover.ConsumeTx(limitedTo(t, 2*time.Minute), declaredQueue("in").consumer(), o, func(_ context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+		output := amqpjms.NewText(textIn(v))
+		_, err := tx.Send(declaredQueue("out").producer(), output)
+		if err == nil && slices.Contains(faulty, textIn(v)) {
+			_, err = tx.Send(declaredQueue("forbidden").producer(), output)
+		}
+		return err
+	})
+	assert.NoError(t, err)
+	assert.Zero(t, mover.Status().Reconnects)
+	assert.ElementsMatch(t, healthy, admin.textsIn(t, "out"))
+	assert.ElementsMatch(t, faulty, admin.textsIn(t, "dead"))
+	assert.Empty(t, admin.textsIn(t, "forbidden"))
+}
+
+func (s *securedSite) plainAtTLSPort(t *testing.T) {
+	assert.ErrorContains(t, dialError(t, "amqp://127.0.0.1:"+s.passwordPort, amqpjms.ClientOptions{}), "needs amqps")
+}
+
+func (s *securedSite) unfitCertificate(t *testing.T) {
+	for name, certificates := range map[string][]tls.Certificate{
+		"missing": nil,
+		"expired": {issue(s.authority, "sender", -time.Hour)},
+		"foreign": {issue(newAuthority(), "sender", time.Hour)},
+	} {
+		for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
+			t.Run(name+", "+tls.VersionName(version), func(t *testing.T) {
+				url, o := s.byCertificate(certificates...)
+				o.Conn.TLSConfig.MaxVersion = version
+				assert.Regexp(t, "client certificate|remote error: tls:", dialError(t, url, o))
+			})
+		}
+	}
+}
+
+func (s *securedSite) forbiddenVirtualHost(t *testing.T) {
+	url, o := s.byPassword("stranger", "secret")
+	for _, path := range []string{"", "/%2F"} {
+		assert.ErrorContains(t, dialError(t, url+path, o), "virtual host")
+	}
+}
