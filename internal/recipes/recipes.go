@@ -15,7 +15,8 @@ import (
 )
 
 // RetryLater is for a handler whose work on a message from the queue has failed. It puts the message back with a
-// delay of 1, 2, 4 and 8 seconds, and gives it up after the fifth failure.
+// delay of 1, 2, 4 and 8 seconds, and gives it up after the fifth failure. A failure of Resend itself does not
+// count, so give the consumer Attempts and a DeadLetter.
 func RetryLater(ctx context.Context, client *amqpjms.Client, queue amqpjms.Destination, v amqpjms.View, failure error) error {
 	retries, _ := v.Property("retries").Long() // 0 if the message has none
 	if retries < 0 || retries >= 4 {
@@ -27,7 +28,9 @@ func RetryLater(ctx context.Context, client *amqpjms.Client, queue amqpjms.Desti
 	}))
 }
 
-// giveUpIfFinal makes the consumer give a message up if another call of Resend would fail too.
+// giveUpIfFinal makes the consumer give a message up if it is expired or unsupported, or its bytes cannot be read.
+// A malformed field, or a value that the broker cannot take, is final too. But its *ValueError looks like those of
+// failures that pass, so the message is retried. Give the consumer Attempts and a DeadLetter for such messages.
 func giveUpIfFinal(err error) error {
 	if errors.Is(err, amqpjms.ErrExpired) || errors.Is(err, amqpjms.ErrUnsupported) || errors.As(err, new(*amqpjms.WireError)) {
 		return amqpjms.Permanent(err)
@@ -108,8 +111,9 @@ func text(v amqpjms.Value) string {
 }
 
 // Bridge moves the messages of a queue from one broker to the queue of that name at another, until ctx ends.
-// A message that is expired, unsupported or malformed goes to dead, at the first broker, as does a request whose
-// answer does not come or cannot be passed back. After any other error the message is retried without limit.
+// A message that is expired, unsupported or unreadable goes to dead, at the first broker, as does a request whose
+// answer does not come or cannot be passed back. After any other error the message is retried without limit,
+// even if it has a malformed field, or a value that the second broker cannot take. Add Attempts to move those to dead.
 //
 // Service Bus stores every message, whatever its header says, so copies from there are made persistent. Leave that
 // step out if the second broker is Broker-J with its memory store, which refuses persistent messages.
