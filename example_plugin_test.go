@@ -3,6 +3,7 @@
 package amqpjms_test
 
 import (
+	"cmp"
 	"fmt"
 	"log"
 	"slices"
@@ -10,6 +11,30 @@ import (
 
 	"github.com/amqpjms/amqpjms"
 )
+
+// A plugin queues an encoded message once it is due, and gives it to a consumer that may have its group.
+func Example_plugin() {
+	encoded, arrived := []byte("\x00\x53\x77\xa1\x02hi"), time.Now()
+	queue := amqpjms.NewShared(amqpjms.GroupOptions[[]byte]{Ungrouped: true})
+	consumer := queue.Open(nil) // wants every message
+
+	var raw amqpjms.RawMessage
+	errParse := raw.Parse(encoded) // never reads the body
+	delay, errDelay := raw.DelayRequest(arrived)
+	group, errGroup := queue.Key(&raw, "JMSXGroupID")
+	if err := cmp.Or(errParse, errDelay, errGroup); err != nil {
+		log.Fatal(err)
+	}
+	if delay.Due(time.Now()) { // otherwise keep the message aside until it is due
+		queue.Add(encoded, group)
+	}
+	next, ref, ok := consumer.Next() // once the consumer accepts it, call queue.Settle(ref)
+	if ok {
+		fmt.Printf("% x\n", next)
+		queue.Settle(ref)
+	}
+	// Output: 00 53 77 a1 02 68 69
+}
 
 // The header of a new message says whether it is durable, even if that is AMQP's default.
 func ExampleHeader() {
