@@ -6,5 +6,5 @@
 //
 //	go test ./internal/compatible -run TestRecorded -record NAME
 //
-// Never record a release again with later code.
+// Keep the new file only if it differs from each earlier one. Never record a release again with later code.
 package compatible
