@@ -17,7 +17,6 @@ func Example_plugin() {
 	encoded, arrived := []byte("\x00\x53\x77\xa1\x02hi"), time.Now()
 	queue := amqpjms.NewShared(amqpjms.GroupOptions[[]byte]{Ungrouped: true})
 	consumer := queue.Open(nil) // wants every message
-
 	var raw amqpjms.RawMessage
 	errParse := raw.Parse(encoded) // never reads the body
 	delay, errDelay := raw.DelayRequest(arrived)
