@@ -372,9 +372,9 @@ func hangUpError(err error, e endpoint.Endpoint, answered bool) error {
 	check := "the port, and whether it needs amqps instead of amqp"
 	switch {
 	case answered: // as RabbitMQ does after the login
-		check = "that the virtual host exists, and that the user has rights in it"
+		check = "that the user may connect, and has rights in the virtual host"
 	case e.Secure: // as Broker-J does, which sends no TLS alert
-		check = "whether it needs a client certificate, and that yours is given, not expired, and from an authority that it trusts"
+		check = "whether it needs a client certificate, and whether yours is missing, expired, or from an authority that it does not trust"
 	}
 	return fmt.Errorf("the peer hung up without a reason (unless the broker is down, check %s): %w", check, err)
 }

@@ -19,7 +19,7 @@ type recallWatch struct {
 
 const (
 	recallRemedy = "give failing messages up sooner (ConsumeOptions.Attempts, with DeadLetter), or raise the queue's consumer-timeout"
-	errRecalled  = reason("stalled: a message keeps failing past the queue's consumer timeout, and the broker sends no more until it is settled: " + recallRemedy)
+	errRecalled  = reason("stalled: a message keeps failing past the queue's consumer timeout, and the broker sends no more until the Client is done with that message: " + recallRemedy)
 )
 
 // attempted warns if the broker has taken back a message whose attempt has just ended, in whatever way. The run's lock
@@ -30,7 +30,7 @@ func (c *recallWatch) attempted(ctx context.Context, w *work) {
 	}
 	c.warned.Do(func() {
 		c.run.log(w).WarnContext(ctx, "amqpjms: a message was held past the queue's consumer timeout, so the broker will deliver it again, "+
-			"and sends this consumer no more until it is settled: keep handlers short, "+recallRemedy)
+			"and sends this consumer no more until the Client is done with that message: keep handlers short, "+recallRemedy)
 	})
 }
 

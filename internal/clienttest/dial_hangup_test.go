@@ -49,6 +49,7 @@ func TestDialExplainsHangUp(t *testing.T) {
 		"after the open":       {"amqp", "\x00\x53\x11", io.EOF, virtualHost, true},
 		"in the TLS handshake": {"amqps", tlsChangeCipher, io.EOF, certificate, false},
 		"after that handshake": {"amqps", tlsData, io.EOF, certificate, false},
+		"a timeout":            {"amqp", "AMQP", os.NewSyscallError("read", syscall.ETIMEDOUT), "", false},
 		"another error":        {"amqp", "AMQP", io.ErrNoProgress, "", false},
 	}, func(t *testing.T, g *rig, row row) {
 		if row.scheme == "amqps" {

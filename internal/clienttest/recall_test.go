@@ -21,15 +21,17 @@ type quorumQueue struct {
 	cured atomic.Bool // every handler succeeds
 }
 
+func withQuorumQueue(t *testing.T, test func(*testing.T, *quorumQueue)) {
+	withScriptedPeer(t, func(t *testing.T, p *scriptedPeer) {
+		q := &quorumQueue{scriptedPeer: p}
+		p.product, p.version, p.options.Logger = "RabbitMQ", "4.3.0", slog.New(slog.NewTextHandler(&q.logs, nil))
+		test(t, q)
+	})
+}
+
 func withQuorumQueues[Row any](t *testing.T, rows map[string]Row, test func(*testing.T, *quorumQueue, Row)) {
 	for name, row := range rows {
-		t.Run(name, func(t *testing.T) {
-			withScriptedPeer(t, func(t *testing.T, p *scriptedPeer) {
-				q := &quorumQueue{scriptedPeer: p}
-				p.product, p.version, p.options.Logger = "RabbitMQ", "4.3.0", slog.New(slog.NewTextHandler(&q.logs, nil))
-				test(t, q, row)
-			})
-		})
+		t.Run(name, func(t *testing.T) { withQuorumQueue(t, func(t *testing.T, q *quorumQueue) { test(t, q, row) }) })
 	}
 }
 
@@ -127,6 +129,45 @@ func TestConsumerTimeoutOfSlowFirstAttempt(t *testing.T) {
 			time.Sleep(45 * time.Second)
 			require.NoError(t, q.Status().Err)
 		}
+		require.Equal(t, 1, q.warnings())
+	})
+}
+
+func TestConsumerTimeoutWarnsOnceOverAllLinks(t *testing.T) {
+	withQuorumQueue(t, func(t *testing.T, q *quorumQueue) {
+		q.start()
+		for link := range 2 {
+			require.NoError(t, q.Status().Err)
+			q.say(link, hexTransfer(0)+hexText("fail"), hexRecalls(0, 0))
+			time.Sleep(time.Second)
+			require.ErrorContains(t, q.Status().Err, "consumer timeout")
+			require.Equal(t, 1, q.warnings())
+			q.began.Store(codeDetach)
+			q.say(link, hexList(codeDetach, hexUint(0), hexTrue, hexError()))
+			time.Sleep(time.Minute)
+		}
+	})
+}
+
+func TestConsumerTimeoutOfBatch(t *testing.T) {
+	withQuorumQueue(t, func(t *testing.T, q *quorumQueue) {
+		q.dial()
+		settled := make(chan error, 2)
+		o := &amqpjms.ConsumeOptions{Batch: 2, Held: 8, Settled: func(amqpjms.View, error) { settled <- q.Status().Err }}
+		inBackground(func() error {
+			return q.ConsumeBatches(q.ctx, fromQueue("q"), o, func(context.Context, []amqpjms.View) error {
+				if q.cured.Load() {
+					return nil
+				}
+				return io.EOF
+			})
+		})
+		q.deliver(0, "older")
+		q.deliver(1, "newer")
+		q.say(0, hexRecalls(0, 0))
+		require.ErrorContains(t, q.Status().Err, "consumer timeout")
+		q.cured.Store(true)
+		require.NoError(t, <-settled, "Status.Err during the call of Settled")
 		require.Equal(t, 1, q.warnings())
 	})
 }

@@ -29,6 +29,7 @@ func TestSecured(t *testing.T) {
 		{"login by certificate", all, (*securedSite).loginByCertificate},
 		{"request and reply", all, (*securedSite).requestAndReply},
 		{"durable subscription", java, (*securedSite).durableSubscription},
+		{"Send to an exchange", rabbitMQ, (*securedSite).sendToExchange},
 		{"forbidden Send", all, (*securedSite).forbiddenSend},
 		{"forbidden output of a transaction", java, (*securedSite).forbiddenOutput},
 		{"amqp at a TLS port", all, (*securedSite).plainAtTLSPort},
@@ -106,6 +107,13 @@ func (s *securedSite) durableSubscription(t *testing.T) {
 	in := subscriber.mailbox(t, from)
 	admin.sendTexts(t, news, "new")
 	in.expect(t, "new")
+}
+
+func (s *securedSite) sendToExchange(t *testing.T) {
+	news := node{destination: amqpjms.Topic.Named("news")}
+	s.as(t, "publisher").sendTexts(t, news, "allowed")
+	_, err := s.as(t, "sender").Send(patiently(t), news.producer(), amqpjms.NewText("forbidden"))
+	assert.ErrorIs(t, err, amqpjms.ErrNotSent)
 }
 
 func (s *securedSite) forbiddenSend(t *testing.T) {

@@ -18,7 +18,7 @@ func (c *Conn) AcknowledgeReads() { c.acknowledges.Store(true) }
 func (c *Conn) acknowledge() {
 	r := &c.in
 	partial, _ := r.from.Peek(r.from.Buffered())
-	due := r.unacknowledged || !bytes.HasPrefix([]byte(heartbeat), partial)
+	due := r.unacknowledged || !bytes.HasPrefix([]byte(heartbeat), partial) // a part of a frame counts, unless it may be a heartbeat
 	r.unacknowledged = false
 	if !due || !c.acknowledges.Load() {
 		return

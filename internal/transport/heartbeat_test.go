@@ -2,6 +2,7 @@ package transport
 
 import (
 	"errors"
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -110,5 +111,15 @@ func TestFailedAcknowledgment(t *testing.T) {
 		d.socket.broken = broken
 		d.deliver(0)
 		then(d)
+	})
+}
+
+func TestAcknowledgmentThatTimesOutEndsConnection(t *testing.T) {
+	withDuet(t, func(d *duet) {
+		d.receiver()
+		d.wrapped.AcknowledgeReads()
+		d.socket.broken = os.ErrDeadlineExceeded
+		d.say(only + someMessage)
+		require.ErrorContains(d.t, d.conn.Err(), "timeout")
 	})
 }
