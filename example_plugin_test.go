@@ -16,7 +16,7 @@ import (
 func Example_plugin() {
 	encoded, arrived := []byte("\x00\x53\x77\xa1\x02hi"), time.Now()
 	queue := amqpjms.NewShared(amqpjms.GroupOptions[[]byte]{Ungrouped: true})
-	consumer := queue.Open(nil) // wants every message
+	consumer := queue.Open(nil) // wants every message; with Ungrouped, those without a group need no order
 	var raw amqpjms.RawMessage
 	errParse := raw.Parse(encoded) // never reads the body
 	delay, errDelay := raw.DelayRequest(arrived)

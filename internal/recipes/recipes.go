@@ -30,7 +30,7 @@ func RetryLater(ctx context.Context, client *amqpjms.Client, queue amqpjms.Desti
 
 // giveUpIfFinal makes the consumer give a message up if it is expired or unsupported, or its bytes cannot be read.
 // A malformed field, or a value that the broker cannot take, is final too. But its *ValueError looks like those of
-// failures that pass, so the message is retried. Give the consumer Attempts and a DeadLetter for such messages.
+// temporary failures, so the message is retried. Give the consumer Attempts and a DeadLetter for such messages.
 func giveUpIfFinal(err error) error {
 	if errors.Is(err, amqpjms.ErrExpired) || errors.Is(err, amqpjms.ErrUnsupported) || errors.As(err, new(*amqpjms.WireError)) {
 		return amqpjms.Permanent(err)
