@@ -15,8 +15,8 @@ import (
 // A plugin queues an encoded message once it is due, and gives it to a consumer that may have its group.
 func Example_plugin() {
 	encoded, arrived := []byte("\x00\x53\x77\xa1\x02hi"), time.Now()
-	queue := amqpjms.NewShared(amqpjms.GroupOptions[[]byte]{Ungrouped: true})
-	consumer := queue.Open(nil) // wants every message; with Ungrouped, those without a group need no order
+	queue := amqpjms.NewShared(amqpjms.GroupOptions[[]byte]{Ungrouped: true}) // messages without a group need no order
+	consumer := queue.Open(nil)
 	var raw amqpjms.RawMessage
 	errParse := raw.Parse(encoded) // never reads the body
 	delay, errDelay := raw.DelayRequest(arrived)

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"testing"
 	"testing/synctest"
@@ -118,7 +119,7 @@ func TestAcknowledgmentThatTimesOutEndsConnection(t *testing.T) {
 	withDuet(t, func(d *duet) {
 		d.receiver()
 		d.wrapped.AcknowledgeReads()
-		d.socket.broken = os.ErrDeadlineExceeded
+		d.socket.broken = fmt.Errorf("tunnel: %w", os.ErrDeadlineExceeded)
 		d.say(only + someMessage)
 		require.ErrorContains(d.t, d.conn.Err(), "timeout")
 	})
