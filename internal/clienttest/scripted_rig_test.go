@@ -70,6 +70,7 @@ type scriptedPeer struct {
 	sendMode           string // with which it answers a sender
 
 	out   chan []byte
+	busy  chan struct{} // has an element while the peer reads nothing
 	pace  atomic.Int64  // how long it takes to read a transfer
 	began atomic.Uint64 // the descriptor of a frame with which the test has begun to close something
 
@@ -88,7 +89,7 @@ func withScriptedPeer(t *testing.T, test func(*testing.T, *scriptedPeer)) {
 	synctest.Test(t, func(t *testing.T) {
 		here, there := net.Pipe()
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
-		p := &scriptedPeer{t: t, ctx: ctx, out: make(chan []byte, 100), window: 1 << 20, sendMode: hexNull}
+		p := &scriptedPeer{t: t, ctx: ctx, out: make(chan []byte, 100), busy: make(chan struct{}, 1), window: 1 << 20, sendMode: hexNull}
 		var dialed atomic.Bool
 		p.options = amqpjms.ClientOptions{Conn: amqp.ConnOptions{IdleTimeout: -1}, Logger: slog.New(slog.DiscardHandler)}
 		p.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
@@ -137,12 +138,15 @@ func (p *scriptedPeer) dial() {
 
 // write sends frames in one write. Their kind is 0 for AMQP, and 1 for SASL.
 func (p *scriptedPeer) write(kind byte, channel uint16, bodies ...string) {
-	var b []byte
+	p.out <- encodeFrames(kind, channel, bodies...)
+}
+
+func encodeFrames(kind byte, channel uint16, bodies ...string) (b []byte) {
 	for _, body := range bodies {
 		b = append(binary.BigEndian.AppendUint32(b, uint32(8+len(body)/2)), 2, kind)
 		b = append(binary.BigEndian.AppendUint16(b, channel), must(hex.DecodeString(body))...)
 	}
-	p.out <- b
+	return b
 }
 
 // say sends frames on the session of a link. Links are numbered in the order of their attaches.
@@ -164,6 +168,8 @@ func (p *scriptedPeer) serve(conn net.Conn) {
 		if _, err := io.ReadFull(conn, head); err != nil {
 			return
 		}
+		p.busy <- struct{}{}
+		<-p.busy
 		if string(head[:4]) == "AMQP" {
 			p.out <- slices.Clone(head)
 			if head[4] != 0 {

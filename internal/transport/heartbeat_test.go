@@ -4,6 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,13 +36,14 @@ func TestAcknowledgeReads(t *testing.T) {
 		"a frame":                           {[]string{message}, 1},
 		"two frames in one read":            {[]string{message + message}, 1},
 		"two frames in two reads":           {[]string{message, message}, 2},
-		"a part of a frame's header":        {[]string{message[:4]}, 1},
-		"each part of a frame":              {[]string{message[:10], message[10:12], message[12:]}, 3},
+		"a part of a frame's header":        {[]string{message[:4]}, 0},
+		"each part of a frame":              {[]string{message[:10], message[10:12], message[12:]}, 1},
 		"heartbeats":                        {[]string{heartbeat, heartbeat + heartbeat}, 0},
 		"a heartbeat in parts":              {[]string{heartbeat[:2], heartbeat[2:5], heartbeat[5:]}, 0},
 		"a frame, and later a heartbeat":    {[]string{message, heartbeat}, 1},
 		"a frame with a heartbeat after it": {[]string{message + heartbeat}, 1},
-		"a heartbeat and a part of a frame": {[]string{heartbeat + message[:10]}, 1},
+		"a heartbeat and a part of a frame": {[]string{heartbeat + message[:10]}, 0},
+		"a frame with a heartbeat in parts": {[]string{message + heartbeat[:2], heartbeat[2:]}, 1},
 		"the peer's close":                  {[]string{message + closes}, 0},
 	}, func(d *duet, row row) {
 		d.receiver()
@@ -68,6 +72,48 @@ func TestAcknowledgeReads(t *testing.T) {
 			require.Len(d.t, d.heard(0), 1+row.heartbeats)
 		})
 	})
+}
+
+func TestAcknowledgmentsInsideAMessage(t *testing.T) {
+	const small, large = largeRead - 1, largeRead
+	first := string(framed(transfer(0, no, yes) + strings.Repeat("00", 4*large)))
+	middle := string(framed(transfer(0, no, yes) + strings.Repeat("00", large)))
+	end := string(framed(transfer(0)))
+	next := string(framed(transfer(1) + strings.Repeat("00", 2*large)))
+	parts := func(s string, size int) (reads []string) {
+		for part := range slices.Chunk([]byte(s), size) {
+			reads = append(reads, string(part))
+		}
+		return reads
+	}
+	for name, row := range map[string]struct {
+		reads      []string
+		pause      time.Duration // after each read
+		heartbeats string        // for each read
+	}{
+		"small reads get none":                    {parts(first+end, small), 0, "0 0 0 0 1"},
+		"quick large reads get one each":          {parts(first+end, large), 0, "1 1 1 1 1"},
+		"so do small reads after a large one":     {[]string{first[:9], first[9 : 9+large], first[9+large : 99+large]}, 0, "0 1 1"},
+		"only for a moment":                       {parts(first+end, large), fastMessage / 2, "1 1 0 0 1"},
+		"a further frame starts no new moment":    {[]string{middle, middle, middle, end}, fastMessage, "1 0 0 1"},
+		"neither does a heartbeat between frames": {[]string{middle, heartbeat, middle, heartbeat, end}, fastMessage, "1 0 0 0 1"},
+		"the next message does":                   {[]string{middle, middle, end + next[:large], next[large:]}, fastMessage, "1 0 1 1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			stage{ownFrame: 64 << 10}.run(t, func(d *duet) {
+				d.receiver()
+				d.wrapped.AcknowledgeReads()
+				var heartbeats []string
+				for _, read := range row.reads {
+					before := len(d.heard(0))
+					d.sayBytes(read)
+					time.Sleep(row.pause)
+					heartbeats = append(heartbeats, strconv.Itoa(len(d.heard(0))-before))
+				}
+				require.Equal(d.t, row.heartbeats, strings.Join(heartbeats, " "))
+			})
+		})
+	}
 }
 
 func TestNoAcknowledgmentUnlessAsked(t *testing.T) {
