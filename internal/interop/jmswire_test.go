@@ -6,16 +6,13 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
 
 func TestJmswireSendsAndBrowses(t *testing.T) {
-	program := filepath.Join(t.TempDir(), "jmswire")
-	out, err := exec.Command("go", "build", "-o", program, "../cmd/jmswire").CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	program := buildProgram(t, "../cmd/jmswire")
 	on(t, func(t *testing.T, s *site) {
 		jmswire := func(code int, args ...string) string {
 			cmd := exec.CommandContext(t.Context(), program, args...)

@@ -8,7 +8,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"sync/atomic"
@@ -27,9 +26,7 @@ import (
 // handlers and the processes fail. With ConsumeTx each output must appear exactly once. The control, with
 // Consume and Send, shows that these faults cause duplicates and that the ledger finds them.
 func TestLedgerTx(t *testing.T) {
-	program := filepath.Join(t.TempDir(), "splitter")
-	out, err := exec.Command("go", "build", "-tags", "interop", "-o", program, "./splitter").CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	program := buildProgram(t, "splitter")
 	splitter := func(flags ...string) splitterCommand {
 		return func(args ...string) *exec.Cmd {
 			return exec.Command(program, slices.Concat(flags, []string{"-attempts", strconv.Itoa(ledgerAttempts)}, args)...)

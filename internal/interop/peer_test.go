@@ -55,6 +55,16 @@ func java(class string, args ...string) *exec.Cmd {
 	return exec.Command("java", append(java, args...)...)
 }
 
+// buildProgram compiles the Go program in a directory, and returns its path.
+func buildProgram(t testing.TB, dir string) string {
+	t.Helper()
+	program := filepath.Join(t.TempDir(), filepath.Base(dir))
+	if out, err := exec.Command("go", "build", "-tags", "interop", "-o", program, "./"+dir).CombinedOutput(); err != nil {
+		t.Fatalf("go build %s: %v\n%s", dir, err, out)
+	}
+	return program
+}
+
 // A peer is a process that ends with its test.
 type peer struct {
 	name   string

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"sync"
 	"testing"
@@ -19,7 +18,7 @@ import (
 // message-kills-process in docs/known-limits.md. Broker-J allows only 3 deliveries here, so one such start can cost
 // healthy messages their last. It takes the messages back before it closes the socket, and the proxy waits for that.
 func TestWindowCrashGivesUpOnlyItsCause(t *testing.T) {
-	crasher := buildCrasher(t)
+	crasher := buildProgram(t, "crasher")
 	for _, poison := range []int{0, 100} {
 		onShapes(t, fmt.Sprint("poison=", poison), []int{0, 1, 30}, func(t *testing.T, s *site, handlers, groups int) {
 			hostPort := s.hostPort
@@ -37,7 +36,7 @@ func TestWindowCrashGivesUpOnlyItsCause(t *testing.T) {
 // Without startSerialProxy, healthy jobs may become dead letters, but each job must be handled or arrive as one.
 func TestWindowCrashWithQuickRestartLosesNothing(t *testing.T) {
 	const poison = 100
-	crasher := buildCrasher(t)
+	crasher := buildProgram(t, "crasher")
 	onShapes(t, fmt.Sprint("poison=", poison), []int{0, 1, 30}, func(t *testing.T, s *site, handlers, groups int) {
 		j := s.jobs(t, groups)
 		j.add(201)
@@ -46,14 +45,6 @@ func TestWindowCrashWithQuickRestartLosesNothing(t *testing.T) {
 		defer j.mu.Unlock()
 		require.Contains(t, j.dead, poison)
 	}, installedBrokerJ())
-}
-
-// buildCrasher returns the path of the program.
-func buildCrasher(t *testing.T) string {
-	crasher := filepath.Join(t.TempDir(), "crasher")
-	out, err := exec.Command("go", "build", "-tags", "interop", "-o", crasher, "./crasher").CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	return crasher
 }
 
 // restartUntilFinished starts the crasher again after each crash. It fails the test if a job is neither handled

@@ -1,0 +1,163 @@
+package clienttest
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/require"
+)
+
+// Virtual time cannot freeze a process. These tests stage what a call finds after a freeze: the idle timeout has passed, but the
+// goroutine that reads the connection has not run yet.
+const (
+	idleTimeout = 30 * time.Second
+	readerLag   = 20 * time.Millisecond
+)
+
+// A thawingConn returns the read that meets its deadline only after a lag, with an error that a test chooses.
+type thawingConn struct {
+	net.Conn
+	result error // if nil, the read gets a heartbeat
+}
+
+func (c thawingConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
+		return n, err
+	}
+	time.Sleep(readerLag)
+	if c.result != nil {
+		return 0, c.result
+	}
+	return copy(b, encodeFrames(0, 0, "")), nil
+}
+
+// A systemSocket looks like a socket of the operating system.
+type systemSocket struct{ net.Conn }
+
+func (systemSocket) SyscallConn() (syscall.RawConn, error) { return nil, errors.ErrUnsupported }
+
+// wrapSockets has the Client use each new connection through wrap.
+func (g *rig) wrapSockets(wrap func(net.Conn) net.Conn) {
+	dial := g.options.DialContext
+	g.options.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return wrap(conn), nil
+	}
+}
+
+// sleepPastDeadline returns just after the idle timeout of a connection that has just been used.
+func sleepPastDeadline() { time.Sleep(idleTimeout + time.Millisecond) }
+
+func TestFirstCallAfterFreeze(t *testing.T) {
+	calls := map[string]func(g *rig, text string) error{
+		"Send": func(g *rig, text string) error { return g.sendText("out", text) },
+		"SendAll": func(g *rig, text string) error {
+			_, err := g.SendAll(g.within(time.Minute), toQueue("out"), []*amqpjms.Message{amqpjms.NewText(text)})
+			return err
+		},
+		"Resend": func(g *rig, text string) error {
+			return g.Resend(g.within(time.Minute), amqpjms.Queue.Named("out"), viewAsReceived(&amqp.Message{Value: text}), nil)
+		},
+		"Request":  func(g *rig, text string) error { return <-g.request(amqpjms.NewText(text)) },
+		"Transact": func(g *rig, text string) error { return g.transact(sending(text, "out")) },
+	}
+	type row struct {
+		scheme     string
+		finds      error
+		reconnects int64
+	}
+	for name, call := range calls {
+		t.Run(name, func(t *testing.T) {
+			withRigs(t, map[string]row{
+				"the reader finds its deadline": {"amqp", os.ErrDeadlineExceeded, 1},
+				"the same with TLS":             {"amqps", os.ErrDeadlineExceeded, 1},
+				"the broker has hung up":        {"amqp", io.EOF, 1},
+				"the broker is still there":     {"amqp", nil, 0},
+			}, func(t *testing.T, g *rig, row row) {
+				responder := must(amqpjms.Dial(t.Context(), rigURL, &amqpjms.ClientOptions{DialContext: g.options.DialContext, Conn: g.options.Conn}))
+				defer responder.Close(context.Background())
+				go responder.Consume(t.Context(), fromQueue("q"), nil, func(ctx context.Context, v amqpjms.View) error {
+					return errors.Join(responder.Forward(ctx, amqpjms.Queue.Named("out"), v), responder.Reply(ctx, v, amqpjms.NewText(textIn(v))))
+				})
+				if row.scheme == "amqps" {
+					g.options.Conn.TLSConfig = g.serveTLS()
+				}
+				g.options.Conn.IdleTimeout = idleTimeout
+				g.wrapSockets(func(c net.Conn) net.Conn { return systemSocket{thawingConn{c, row.finds}} })
+				require.NoError(t, g.dialURL(row.scheme+"://user:"+rigPassword+"@127.0.0.1"))
+				require.NoError(t, call(g, "before"))
+
+				sleepPastDeadline()
+				require.NoError(t, call(g, "after"))
+				require.Equal(t, []string{"before", "after"}, g.queued("out"))
+				require.Equal(t, row.reconnects, g.Status().Reconnects)
+			})
+		})
+	}
+}
+
+// A deadlineIgnorer takes deadlines without an error, and without effect.
+type deadlineIgnorer struct{ net.Conn }
+
+func (deadlineIgnorer) SetReadDeadline(time.Time) error { return nil }
+
+// A deadlineRefuser has no deadlines, and says so.
+type deadlineRefuser struct{ net.Conn }
+
+func (deadlineRefuser) SetReadDeadline(time.Time) error { return os.ErrNoDeadline }
+
+func TestCallsWaitOnlyForALateReader(t *testing.T) {
+	type row struct {
+		idle, silence time.Duration
+		wrap          func(net.Conn) net.Conn
+		wait          time.Duration
+	}
+	socket := func(c net.Conn) net.Conn { return systemSocket{c} }
+	withRigs(t, map[string]row{
+		"before the deadline":             {idleTimeout, idleTimeout - time.Millisecond, socket, 0},
+		"without an idle timeout":         {-1, time.Hour, socket, 0},
+		"a tunnel that ignores deadlines": {idleTimeout, time.Hour, func(c net.Conn) net.Conn { return deadlineIgnorer{c} }, 0},
+		"a socket that refuses them":      {idleTimeout, time.Hour, func(c net.Conn) net.Conn { return socket(deadlineRefuser{c}) }, 0},
+		"a socket that ignores them":      {idleTimeout, time.Hour, func(c net.Conn) net.Conn { return socket(deadlineIgnorer{c}) }, 200 * time.Millisecond},
+	}, func(t *testing.T, g *rig, row row) {
+		g.options.Conn.IdleTimeout = row.idle
+		g.wrapSockets(row.wrap)
+		g.dial()
+		require.NoError(t, g.sendText("q", "before"))
+		time.Sleep(row.silence)
+		start, frames := time.Now(), len(g.broker.Frames())
+		require.NoError(t, g.sendText("q", "after"))
+		require.Equal(t, row.wait, time.Since(start))
+		require.Len(t, g.broker.Frames()[frames:], 1, "only the transfer")
+		require.Zero(t, g.Status().Reconnects)
+	})
+}
+
+func TestWaitForLateReaderEndsWithContext(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.options.Conn.IdleTimeout = idleTimeout
+		g.wrapSockets(func(c net.Conn) net.Conn { return systemSocket{thawingConn{c, io.EOF}} })
+		g.dial()
+		sleepPastDeadline()
+		start := time.Now()
+		_, err := g.Send(g.within(readerLag/2), toQueue("q"), amqpjms.NewText("x"))
+		requireFate(t, err, amqpjms.ErrNotSent)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.Equal(t, readerLag/2, time.Since(start))
+
+		require.NoError(t, g.sendText("q", "the next call waits too"))
+		require.Equal(t, []string{"the next call waits too"}, g.queued("q"))
+	})
+}
