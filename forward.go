@@ -56,8 +56,9 @@ func (f *Forwarder) inNextForm(request DelayRequest, now time.Time) (DelayReques
 		return DelayRequest{}, nil
 	}
 	if f.To.Delay == DelayNone && !request.Due(now) {
+		left := time.UnixMilli(request.Time).Sub(now.Truncate(time.Millisecond))
 		return DelayRequest{}, &ValueError{What: "delivery time", Value: strconv.FormatInt(request.Time, 10),
-			Err: ErrUnsupported.mark(fmt.Errorf("requested by %v, not due, and the peer cannot delay (Forwarder.To)", request.Form))}
+			Err: ErrUnsupported.mark(fmt.Errorf("requested by %v, not due for another %v, and the peer cannot delay (Forwarder.To)", request.Form, left))}
 	}
 	request.Form = forwardedForm(f.To.Delay)
 	return request, nil

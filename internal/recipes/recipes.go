@@ -120,6 +120,9 @@ func text(v amqpjms.Value) string {
 func Bridge(ctx context.Context, from, to *amqpjms.Client, queue, dead amqpjms.Destination) error {
 	options := &amqpjms.ConsumeOptions{Handlers: 16, DeadLetter: dead}
 	return from.Consume(ctx, amqpjms.Consumer{Destination: queue}, options, func(ctx context.Context, v amqpjms.View) error {
+		if err := awaitDue(ctx, v); err != nil {
+			return err
+		}
 		if from.Peer().Product == amqpjms.ServiceBus().Product {
 			var err error
 			v, err = persistent(from, queue, v)
@@ -149,6 +152,23 @@ func Bridge(ctx context.Context, from, to *amqpjms.Client, queue, dead amqpjms.D
 		}
 		return amqpjms.Permanent(from.Reply(ctx, v, &reply)) // nil stays nil
 	})
+}
+
+// awaitDue waits for a delayed message that is due within a second, or until ctx ends. A broker whose clock is ahead
+// delivers such a message early, and a broker that cannot delay would refuse or drop it.
+func awaitDue(ctx context.Context, v amqpjms.View) error {
+	sent, _ := v.Timestamp()
+	due, _ := v.DeliveryTime() // the same as sent if there is no delay; Resend reports a malformed one
+	left := time.Until(time.UnixMilli(due))
+	if due <= sent || left <= 0 || left > time.Second {
+		return nil
+	}
+	select {
+	case <-time.After(left):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // ForClassic returns a message that the Client from has received from a queue, without the annotations of RabbitMQ and

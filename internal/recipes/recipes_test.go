@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/amqpjmstest"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -199,6 +201,75 @@ func TestBridgeKeepsWhatItsSourceStores(t *testing.T) {
 			})
 		})
 	}
+}
+
+// earlySite returns a Client of a broker whose clock is ahead. That broker delivers each message at once, whatever its delay.
+func earlySite(t *testing.T) (*amqpjms.Client, *amqptest.Broker) {
+	broker := &amqptest.Broker{Product: "apache-activemq-artemis"}
+	options := &amqpjms.ClientOptions{Conn: amqp.ConnOptions{IdleTimeout: -1}, Logger: slog.New(slog.DiscardHandler)}
+	options.DialContext = func(context.Context, string, string) (net.Conn, error) { return broker.Dial(), nil }
+	client, err := amqpjms.Dial(t.Context(), "amqp://test", options)
+	require.NoError(t, err)
+	t.Cleanup(func() { assert.NoError(t, client.Close(context.Background())) })
+	return client, broker
+}
+
+// sentAt returns a message as a sender encodes it whose clock shows now.
+func sentAt(t *testing.T, now time.Time, delay time.Duration) []byte {
+	p := amqpjms.Producer{Peer: amqpjms.Artemis(), Destination: queue("orders"), DeliveryDelay: delay}
+	stamp, err := p.Stamp(now, amqpjms.NewID())
+	require.NoError(t, err)
+	encoded, err := amqpjms.Editor{Peer: p.Peer}.Append(nil, stamp, amqpjms.NewText("apples"))
+	require.NoError(t, err)
+	return encoded
+}
+
+func TestBridgeBehindABrokerThatDeliversEarly(t *testing.T) {
+	const ms = time.Millisecond
+	for name, row := range map[string]struct {
+		sent, delay time.Duration // sent counts from the delivery
+		wait        time.Duration
+		dead        bool
+	}{
+		"a delay that is over":                      {sent: -time.Minute, delay: time.Second},
+		"20 ms early":                               {sent: -time.Minute + 20*ms, delay: time.Minute, wait: 20 * ms},
+		"a second early":                            {delay: time.Second, wait: time.Second},
+		"more than a second early":                  {delay: time.Second + ms, dead: true},
+		"a minute early":                            {delay: time.Minute, dead: true},
+		"no delay, and the sender's clock is ahead": {sent: 500 * ms},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				near, source := earlySite(t)
+				far := newSiteOf(t, amqpjms.RabbitMQ())
+				source.Publish("orders", sentAt(t, time.Now().Add(row.sent), row.delay))
+				go func() {
+					assert.NoError(t, Bridge(t.Context(), near, far.Client, queue("orders"), queue("dead")))
+				}()
+				if row.wait > 0 {
+					time.Sleep(row.wait - 1)
+					synctest.Wait()
+					require.Zero(t, far.Status().Sent, "before its time")
+					time.Sleep(1)
+				}
+				synctest.Wait()
+				require.Equal(t, row.dead, len(source.Messages("dead")) == 1, "a dead letter")
+				require.Equal(t, !row.dead, far.Status().Sent == 1, "passed on")
+			})
+		})
+	}
+}
+
+func TestAwaitDueEndsWithItsContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var raw amqpjms.RawMessage
+		start := time.Now()
+		require.NoError(t, raw.Parse(sentAt(t, start, time.Second)))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		require.ErrorIs(t, awaitDue(ctx, amqpjms.Consumer{}.ViewRaw(&raw, start)), context.DeadlineExceeded)
+		require.Equal(t, time.Millisecond, time.Since(start))
+	})
 }
 
 // sendBare sends a message as a program without this package does.
