@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -81,5 +82,18 @@ func TestErrorNamesTheSizeThatClassicMayNotTake(t *testing.T) {
 		} else {
 			require.NotContains(t, err.Error(), "maxFrameSize")
 		}
+	})
+}
+
+// A WebSocket makes a frame of each write, and Artemis takes none of over 64 KiB.
+func TestNoWriteExceeds64KiB(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		var largest atomic.Int64 // only the flusher writes
+		g.beforeWrite(func(b []byte) { largest.Store(max(largest.Load(), int64(len(b)))) })
+		g.dial()
+		_, err := g.SendAll(g.within(time.Minute), toQueue("q"), slices.Repeat([]*amqpjms.Message{amqpjms.NewText(strings.Repeat("x", 4000))}, 50))
+		require.NoError(t, err)
+		require.NoError(t, g.sendText("q", strings.Repeat("x", 1<<20)))
+		require.LessOrEqual(t, largest.Load(), int64(64<<10))
 	})
 }
