@@ -2,7 +2,6 @@ package clienttest
 
 import (
 	"bytes"
-	"context"
 	"crypto/tls"
 	"io"
 	"net"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/stretchr/testify/require"
 )
 
@@ -56,11 +56,7 @@ func TestDialExplainsHangUp(t *testing.T) {
 			g.options.Conn.TLSConfig = g.serveTLS()
 			g.options.Conn.TLSConfig.MaxVersion = tls.VersionTLS12 // whose records show their types
 		}
-		dial := g.options.DialContext
-		g.options.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-			conn, err := dial(ctx, network, address)
-			return failingReader{conn, row.at, row.err}, err
-		}
+		g.wrapSockets(func(c net.Conn) net.Conn { return failingReader{c, row.at, row.err} })
 		err := g.dialURL(row.scheme + "://user:" + rigPassword + "@127.0.0.1")
 		require.NotErrorIs(t, err, amqpjms.ErrUnauthorized)
 		if row.hidden {
@@ -73,6 +69,41 @@ func TestDialExplainsHangUp(t *testing.T) {
 		}
 		if row.want != "" {
 			require.ErrorContains(t, err, "unless the broker is down", "a proxy hangs up in the same way")
+			require.ErrorContains(t, err, "limit of connections", "so does ActiveMQ Classic")
 		}
+	})
+}
+
+// A peer that has offered a login has accepted the client's certificate.
+func TestDialExplainsHangUpAfterLoginOverTLS(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.options.Conn.TLSConfig = g.serveTLS()
+		g.broker.CutsAfter = func(f amqptest.Frame, fromClient bool) bool { return fromClient && f.Name == "open" }
+		err := g.dialURL("amqps://user:" + rigPassword + "@127.0.0.1")
+		require.ErrorContains(t, err, "has rights in the virtual host")
+		require.NotContains(t, err.Error(), "certificate")
+	})
+}
+
+// A URL with a path gets two attempts. If the peer hangs up before it has seen the virtual host, that cannot be the cause.
+func TestDialWithPathExplainsHangUpOnce(t *testing.T) {
+	withRigs(t, map[string]int{"both attempts fail": 2, "the second succeeds": 1}, func(t *testing.T, g *rig, hangUps int) {
+		attempts := 0
+		g.wrapSockets(func(c net.Conn) net.Conn {
+			attempts++
+			if attempts > hangUps {
+				return c
+			}
+			return failingReader{c, "AMQP", io.EOF}
+		})
+		err := g.dialURL(rigURL + "/shop")
+		require.Equal(t, 2, attempts)
+		if hangUps < attempts {
+			require.NoError(t, err)
+			return
+		}
+		require.ErrorIs(t, err, io.EOF)
+		require.Equal(t, 1, strings.Count(err.Error(), "needs amqps"), "%v", err)
+		require.NotContains(t, err.Error(), "virtual host")
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/amqpjms/amqpjms/internal/wire"
@@ -98,6 +99,29 @@ func TestClientNamesVirtualHost(t *testing.T) {
 		time.Sleep(time.Second)
 		require.Equal(t, row.want, g.hostNames())
 		require.Equal(t, row.warns, strings.Contains(g.logs.String(), "default virtual host"))
+	})
+}
+
+// Broker-J refuses a host name that is neither its own nor that of a virtual host, such as the name of a load balancer.
+func TestDialAdvisesToNameVirtualHost(t *testing.T) {
+	type row struct {
+		suffix, condition string
+		logins            string
+		advises           bool
+	}
+	withRigs(t, map[string]row{
+		"no path":                {"", "amqp:not-found", "127.0.0.1", true},
+		"a path":                 {"/shop", "amqp:not-found", "vhost:shop shop", false},
+		"the URL's option":       {"?amqp.vhost=shop", "amqp:not-found", "shop", false},
+		"another kind of reason": {"", "amqp:internal-error", "127.0.0.1", false},
+	}, func(t *testing.T, g *rig, row row) {
+		g.broker.Product, g.broker.Greet = "", greetAll(amqptest.Greeting{Close: amqptest.Failure(row.condition, nil)})
+		err := g.dialURL(rigURL + row.suffix)
+		var remote *amqp.Error
+		require.ErrorAs(t, err, &remote)
+		require.EqualValues(t, row.condition, remote.Condition)
+		require.Equal(t, row.advises, strings.Contains(err.Error(), "such as /default"), "%v", err)
+		require.Equal(t, row.logins, g.hostNames(), "another name could reach the wrong virtual host")
 	})
 }
 
@@ -296,19 +320,24 @@ func TestClientKeepsPasswordWithinTLS(t *testing.T) {
 }
 
 func TestClientExplainsTLSOnPlainPort(t *testing.T) {
-	withRigs(t, map[string]func(net.Conn){
-		"answers":  func(c net.Conn) { _, _ = io.WriteString(c, "AMQP\x03\x01\x00\x00") },
-		"hangs up": func(c net.Conn) { c.Close() },
-		"waits":    func(net.Conn) {},
-	}, func(t *testing.T, g *rig, port func(net.Conn)) {
+	type row struct {
+		port      func(net.Conn)
+		mayBeFull bool // ActiveMQ Classic does the same at a TLS port, at its limit of connections
+	}
+	withRigs(t, map[string]row{
+		"answers":  {func(c net.Conn) { _, _ = io.WriteString(c, "AMQP\x03\x01\x00\x00") }, false},
+		"hangs up": {func(c net.Conn) { time.AfterFunc(time.Millisecond, func() { c.Close() }) }, true},
+		"waits":    {func(net.Conn) {}, false},
+	}, func(t *testing.T, g *rig, row row) {
 		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) {
 			here, there := net.Pipe()
 			go func() { _, _ = io.Copy(io.Discard, there) }()
-			go port(there)
+			go row.port(there)
 			return here, nil
 		}
 		_, err := amqpjms.Dial(g.within(time.Second), "amqps://127.0.0.1", &g.options)
 		require.ErrorContains(t, err, "amqp instead of amqps")
 		require.NotContains(t, err.Error(), "\n")
+		require.Equal(t, row.mayBeFull, strings.Contains(err.Error(), "limit of connections"), "%v", err)
 	})
 }

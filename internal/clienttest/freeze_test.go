@@ -45,18 +45,6 @@ type systemSocket struct{ net.Conn }
 
 func (systemSocket) SyscallConn() (syscall.RawConn, error) { return nil, errors.ErrUnsupported }
 
-// wrapSockets has the Client use each new connection through wrap.
-func (g *rig) wrapSockets(wrap func(net.Conn) net.Conn) {
-	dial := g.options.DialContext
-	g.options.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := dial(ctx, network, address)
-		if err != nil {
-			return nil, err
-		}
-		return wrap(conn), nil
-	}
-}
-
 // sleepPastDeadline returns just after the idle timeout of a connection that has just been used.
 func sleepPastDeadline() { time.Sleep(idleTimeout + time.Millisecond) }
 

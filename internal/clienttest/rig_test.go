@@ -84,6 +84,18 @@ func (g *rig) crash() {
 	synctest.Wait()
 }
 
+// wrapSockets has the Client use each new connection through wrap.
+func (g *rig) wrapSockets(wrap func(net.Conn) net.Conn) {
+	dial := g.options.DialContext
+	g.options.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return wrap(conn), nil
+	}
+}
+
 // A hookedConn calls before ahead of each write.
 type hookedConn struct {
 	net.Conn

@@ -93,6 +93,10 @@ func TestClientVirtualHostAtBrokerJ(t *testing.T) {
 	_, err := amqpjms.Dial(patiently(t), "amqp://127.0.0.1:"+strict+"/missing", nil)
 	t.Log(err)
 	require.ErrorContains(t, err, "missing")
+	_, err = amqpjms.Dial(patiently(t), "amqp://127.0.0.1:"+strict, nil) // a name that is not its own, as behind a load balancer
+	t.Log(err)
+	require.ErrorContains(t, err, "such as /default")
+	require.True(t, dialService(t, "amqp://127.0.0.1:"+strict+"/default", amqpjms.ClientOptions{}).Connected())
 	_, err = amqpjms.Dial(patiently(t), "amqps://127.0.0.1:"+strict, nil)
 	require.ErrorContains(t, err, "amqp instead of amqps")
 }
