@@ -19,7 +19,7 @@ import (
 func TestSecured(t *testing.T) {
 	t.Parallel()
 	all := []broker{activeMQ(), artemis(), brokerJ(), installedRabbitMQ()}
-	java, rabbitMQ := all[:3], all[3:]
+	java, onlyArtemis, rabbitMQ := all[:3], all[1:2], all[3:]
 	rows := []struct {
 		name string
 		on   []broker
@@ -29,6 +29,8 @@ func TestSecured(t *testing.T) {
 		{"login by certificate", all, (*securedSite).loginByCertificate},
 		{"request and reply", all, (*securedSite).requestAndReply},
 		{"durable subscription", java, (*securedSite).durableSubscription},
+		{"subscriber that is not durable", onlyArtemis, (*securedSite).plainSubscriber},
+		{"browser", onlyArtemis, (*securedSite).browser},
 		{"Send to an exchange", rabbitMQ, (*securedSite).sendToExchange},
 		{"forbidden Send", all, (*securedSite).forbiddenSend},
 		{"forbidden output of a transaction", java, (*securedSite).forbiddenOutput},
@@ -107,6 +109,36 @@ func (s *securedSite) durableSubscription(t *testing.T) {
 	in := subscriber.mailbox(t, from)
 	admin.sendTexts(t, news, "new")
 	in.expect(t, "new")
+}
+
+func (s *securedSite) plainSubscriber(t *testing.T) {
+	alerts := node{destination: amqpjms.Topic.Named("alerts")}
+	in := s.as(t, "subscriber").mailbox(t, alerts.consumer())
+	s.as(t, "admin").sendTexts(t, alerts, "fire")
+	in.expect(t, "fire")
+
+	worker := s.as(t, "worker") // who may consume, but not create the subscription's queue
+	worker.start(t, alerts.consumer(), amqpjms.ConsumeOptions{}, acceptAll)
+	worker.awaitLog(t, "CREATE_NON_DURABLE_QUEUE")
+	assert.ErrorContains(t, worker.Status().Err, "CREATE_NON_DURABLE_QUEUE")
+}
+
+func (s *securedSite) browser(t *testing.T) {
+	browse := func(user string) (texts []string, _ error) {
+		from := amqpjms.Consumer{Destination: amqpjms.Queue.Named("in"), Browse: true}
+		err := s.as(t, user).Consume(patiently(t), from, &amqpjms.ConsumeOptions{UntilEmpty: true}, func(_ context.Context, v amqpjms.View) error {
+			texts = append(texts, textIn(v))
+			return nil
+		})
+		return texts, err
+	}
+	s.as(t, "admin").sendTexts(t, declaredQueue("in"), "seen")
+	texts, err := browse("worker")
+	assert.NoError(t, err)
+	assert.Equal(t, []string{"seen"}, texts)
+	_, err = browse("mover")
+	assert.ErrorContains(t, err, "BROWSE", "the right to consume is not enough")
+	assert.Equal(t, []string{"seen"}, s.as(t, "mover").textsIn(t, "in"))
 }
 
 func (s *securedSite) sendToExchange(t *testing.T) {

@@ -21,6 +21,7 @@
       <security-setting match="in">
         <permission type="send" roles="admin"/>
         <permission type="consume" roles="mover"/>
+        <permission type="browse" roles="worker"/>
       </security-setting>
       <security-setting match="out">
         <permission type="send" roles="mover"/>
@@ -39,6 +40,11 @@
         <permission type="createDurableQueue" roles="subscriber"/>
         <permission type="deleteDurableQueue" roles="subscriber"/>
       </security-setting>
+      <security-setting match="alerts">
+        <permission type="send" roles="admin"/>
+        <permission type="consume" roles="subscriber,worker"/>
+        <permission type="createNonDurableQueue" roles="subscriber"/>
+      </security-setting>
       <security-setting match="uuid.#">
         <permission type="send" roles="worker"/>
         <permission type="consume" roles="asker"/>
@@ -54,6 +60,7 @@
       <address name="dead"><anycast><queue name="dead"/></anycast></address>
       <address name="forbidden"><anycast><queue name="forbidden"/></anycast></address>
       <address name="news"><multicast/></address>
+      <address name="alerts"><multicast/></address>
     </addresses>
   </core>
 </configuration>
