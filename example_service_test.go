@@ -309,6 +309,10 @@ func ExampleDial() {
 		log.Fatal(err)
 	}
 	defer client.Close(context.Background())
+	_, err = client.Send(ctx, amqpjms.Producer{Destination: amqpjms.Queue.Named("orders")}, amqpjms.NewText("3 apples"))
+	if err != nil {
+		log.Print(err)
+	}
 }
 
 // sendTexts plays the application that sends to an example's service.
