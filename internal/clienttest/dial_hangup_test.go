@@ -85,25 +85,34 @@ func TestDialExplainsHangUpAfterLoginOverTLS(t *testing.T) {
 	})
 }
 
-// A URL with a path gets two attempts. If the peer hangs up before it has seen the virtual host, that cannot be the cause.
-func TestDialWithPathExplainsHangUpOnce(t *testing.T) {
-	withRigs(t, map[string]int{"both attempts fail": 2, "the second succeeds": 1}, func(t *testing.T, g *rig, hangUps int) {
+// A URL with a path gets two attempts. If the peer hangs up each time before it has offered a login, the virtual host cannot be the cause.
+func TestDialWithPathExplainsHangUps(t *testing.T) {
+	const atOnce, afterLogin, never = "AMQP", "\x00\x53\x10", "no frame has this"
+	causes := [2]error{io.EOF, os.NewSyscallError("read", syscall.ECONNRESET)}
+	type row struct {
+		at                [2]string
+		blamesVirtualHost bool
+	}
+	withRigs(t, map[string]row{
+		"both at once":               {[2]string{atOnce, atOnce}, false},
+		"the first after the login":  {[2]string{afterLogin, atOnce}, true},
+		"the second after the login": {[2]string{atOnce, afterLogin}, true},
+		"the second succeeds":        {[2]string{atOnce, never}, false},
+	}, func(t *testing.T, g *rig, row row) {
 		attempts := 0
 		g.wrapSockets(func(c net.Conn) net.Conn {
 			attempts++
-			if attempts > hangUps {
-				return c
-			}
-			return failingReader{c, "AMQP", io.EOF}
+			return failingReader{c, row.at[attempts-1], causes[attempts-1]}
 		})
 		err := g.dialURL(rigURL + "/shop")
 		require.Equal(t, 2, attempts)
-		if hangUps < attempts {
+		if row.at[1] == never {
 			require.NoError(t, err)
 			return
 		}
-		require.ErrorIs(t, err, io.EOF)
+		require.ErrorIs(t, err, causes[0])
+		require.ErrorIs(t, err, causes[1])
 		require.Equal(t, 1, strings.Count(err.Error(), "needs amqps"), "%v", err)
-		require.NotContains(t, err.Error(), "virtual host")
+		require.Equal(t, row.blamesVirtualHost, strings.Contains(err.Error(), "that the virtual host exists"), "%v", err)
 	})
 }

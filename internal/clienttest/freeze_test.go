@@ -20,6 +20,7 @@ import (
 const (
 	idleTimeout = 30 * time.Second
 	readerLag   = 20 * time.Millisecond
+	firstPause  = 100 * time.Millisecond // at most, before a reconnect
 )
 
 // A thawingConn returns the read that meets its deadline only after a lag, with an error that a test chooses.
@@ -88,7 +89,9 @@ func TestFirstCallAfterFreeze(t *testing.T) {
 				require.NoError(t, call(g, "before"))
 
 				sleepPastDeadline()
+				start := time.Now()
 				require.NoError(t, call(g, "after"))
+				require.LessOrEqual(t, time.Since(start), readerLag+time.Duration(row.reconnects)*firstPause)
 				require.Equal(t, []string{"before", "after"}, g.queued("out"))
 				require.Equal(t, row.reconnects, g.Status().Reconnects)
 			})
@@ -108,28 +111,56 @@ func (deadlineRefuser) SetReadDeadline(time.Time) error { return os.ErrNoDeadlin
 
 func TestCallsWaitOnlyForALateReader(t *testing.T) {
 	type row struct {
+		scheme        string
 		idle, silence time.Duration
 		wrap          func(net.Conn) net.Conn
 		wait          time.Duration
 	}
 	socket := func(c net.Conn) net.Conn { return systemSocket{c} }
+	tunnel := func(c net.Conn) net.Conn { return deadlineIgnorer{c} }
 	withRigs(t, map[string]row{
-		"before the deadline":             {idleTimeout, idleTimeout - time.Millisecond, socket, 0},
-		"without an idle timeout":         {-1, time.Hour, socket, 0},
-		"a tunnel that ignores deadlines": {idleTimeout, time.Hour, func(c net.Conn) net.Conn { return deadlineIgnorer{c} }, 0},
-		"a socket that refuses them":      {idleTimeout, time.Hour, func(c net.Conn) net.Conn { return socket(deadlineRefuser{c}) }, 0},
-		"a socket that ignores them":      {idleTimeout, time.Hour, func(c net.Conn) net.Conn { return socket(deadlineIgnorer{c}) }, 200 * time.Millisecond},
+		"before the deadline":             {"amqp", idleTimeout, idleTimeout - time.Millisecond, socket, 0},
+		"without an idle timeout":         {"amqp", -1, time.Minute, socket, 0},
+		"a tunnel that ignores deadlines": {"amqp", idleTimeout, time.Minute, tunnel, 0},
+		"TLS through that tunnel":         {"amqps", idleTimeout, time.Minute, tunnel, 0},
+		"a socket that refuses them":      {"amqp", idleTimeout, time.Minute, func(c net.Conn) net.Conn { return socket(deadlineRefuser{c}) }, 0},
+		"a socket that ignores them":      {"amqp", idleTimeout, time.Minute, func(c net.Conn) net.Conn { return socket(tunnel(c)) }, 200 * time.Millisecond},
 	}, func(t *testing.T, g *rig, row row) {
+		if row.scheme == "amqps" {
+			g.options.Conn.TLSConfig = g.serveTLS()
+		}
 		g.options.Conn.IdleTimeout = row.idle
 		g.wrapSockets(row.wrap)
-		g.dial()
+		require.NoError(t, g.dialURL(row.scheme+"://user:"+rigPassword+"@127.0.0.1"))
 		require.NoError(t, g.sendText("q", "before"))
 		time.Sleep(row.silence)
 		start, frames := time.Now(), len(g.broker.Frames())
-		require.NoError(t, g.sendText("q", "after"))
+		_, err := g.Send(t.Context(), toQueue("q"), nil) // which fails once it has a connection, so the silence goes on
+		requireFate(t, err, amqpjms.ErrNotSent)
 		require.Equal(t, row.wait, time.Since(start))
+		require.NoError(t, g.sendText("q", "after"))
+		require.Equal(t, row.wait, time.Since(start), "only one call waits in vain")
 		require.Len(t, g.broker.Frames()[frames:], 1, "only the transfer")
 		require.Zero(t, g.Status().Reconnects)
+	})
+}
+
+// go-amqp sets the first deadline, and gets none of the frames that renew it.
+func TestHeartbeatsKeepCallsFromWaiting(t *testing.T) {
+	withScriptedPeer(t, func(t *testing.T, p *scriptedPeer) {
+		dial := p.options.DialContext
+		p.options.Conn.IdleTimeout = idleTimeout
+		p.options.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := dial(ctx, network, address)
+			return systemSocket{conn}, err
+		}
+		p.dial()
+		for range 4 {
+			time.Sleep(idleTimeout / 2)
+			p.write(0, 0, "")
+		}
+		p.send("q", 1)
+		require.Len(t, p.heard(codeTransfer), 1)
 	})
 }
 

@@ -58,20 +58,26 @@ func isSocket(conn net.Conn) bool {
 // It polls, so that the usual read and call pay only for an atomic value, and so that the reader can also get to an
 // end of the stream behind those bytes.
 func (c *Conn) AwaitLateReader(ctx context.Context) {
-	deadline := c.readDeadline.Load()
-	if deadline == 0 || time.Since(c.began) < time.Duration(deadline) {
+	if !c.isPastDeadline() {
 		return
 	}
-	for start := time.Now(); c.readDeadline.Load() == deadline && time.Since(start) < lateLimit; {
+	limit := time.After(lateLimit)
+	for c.isPastDeadline() {
 		select {
 		case <-time.After(time.Millisecond):
+		case <-limit:
+			c.readDeadline.Store(0) // so that later calls do not wait in vain too
 		case <-c.over:
 			return
 		case <-ctx.Done():
 			return
 		}
 	}
-	c.readDeadline.CompareAndSwap(deadline, 0) // so that later calls do not wait in vain too
+}
+
+func (c *Conn) isPastDeadline() bool {
+	deadline := time.Duration(c.readDeadline.Load())
+	return deadline != 0 && time.Since(c.began) >= deadline
 }
 
 // SetWriteDeadline gives each further write as much time as is left until t, because the Conn also sends

@@ -116,6 +116,16 @@ func TestAcknowledgmentsInsideAMessage(t *testing.T) {
 	}
 }
 
+func TestSmallFramesAllowALargeRead(t *testing.T) {
+	withDuet(t, func(d *duet) { // whose frames have at most 512 bytes
+		d.receiver()
+		d.wrapped.AcknowledgeReads()
+		part := transfer(0, no, yes) + strings.Repeat("00", 400)
+		d.say(slices.Repeat([]string{part}, 1+largeRead/400)...)
+		require.Len(d.t, d.heard(0), 1)
+	})
+}
+
 func TestNoAcknowledgmentUnlessAsked(t *testing.T) {
 	withDuet(t, func(d *duet) {
 		d.receiver()
