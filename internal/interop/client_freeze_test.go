@@ -48,8 +48,8 @@ func (c caller) callAfter(t *testing.T, freeze time.Duration, call string) strin
 }
 
 // After a freeze, the first call and the Client's reader start together, and the reader's deadline has passed.
+// The test does not run beside others, which could hold up many readers at once.
 func TestClientCallsAfterFreeze(t *testing.T) {
-	t.Parallel()
 	const processes, freezes, idle, freeze = 20, 6, 3 * time.Second, 4 * time.Second
 	program := buildProgram(t, "caller")
 	onAllAtOnce(t, func(t *testing.T, s *site) {
@@ -64,7 +64,7 @@ func TestClientCallsAfterFreeze(t *testing.T) {
 		var mu sync.Mutex
 		succeeded := map[string]bool{} // by call
 		var failures []string
-		call := func(c caller, freeze time.Duration, text string) {
+		call := func(c caller, text string) {
 			result := c.callAfter(t, freeze, text)
 			mu.Lock()
 			defer mu.Unlock()
@@ -77,10 +77,10 @@ func TestClientCallsAfterFreeze(t *testing.T) {
 		for p := range processes {
 			name := fmt.Sprint([]string{"Send ", "SendAll ", "Request ", "Transact "}[p%4], p)
 			c := startCaller(t, exec.Command(program, "-url", s.broker.urlAt("amqp", s.hostPort), "-queue", q.destination.Name, "-idle", idle.String()))
-			call(c, 0, name)
+			require.Equal(t, name+": <nil>", c.callAfter(t, 0, name))
 			running.Go(func() {
 				for n := range freezes {
-					call(c, freeze, fmt.Sprint(name, " after freeze ", n))
+					call(c, fmt.Sprint(name, " after freeze ", n))
 				}
 			})
 		}
