@@ -137,11 +137,25 @@ func TestCallsWaitOnlyForALateReader(t *testing.T) {
 		start, frames := time.Now(), len(g.broker.Frames())
 		_, err := g.Send(t.Context(), toQueue("q"), nil) // which fails once it has a connection, so the silence goes on
 		requireFate(t, err, amqpjms.ErrNotSent)
-		require.Equal(t, row.wait, time.Since(start))
+		waited := time.Since(start)
+		require.InDelta(t, row.wait, waited, float64(row.wait/100), "the poll and the limit can end in either order")
 		require.NoError(t, g.sendText("q", "after"))
-		require.Equal(t, row.wait, time.Since(start), "only one call waits in vain")
+		require.Equal(t, waited, time.Since(start), "only one call waits in vain")
 		require.Len(t, g.broker.Frames()[frames:], 1, "only the transfer")
 		require.Zero(t, g.Status().Reconnects)
+	})
+}
+
+func TestShortCallsDoNotEachWaitInVain(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.options.Conn.IdleTimeout = idleTimeout
+		g.wrapSockets(func(c net.Conn) net.Conn { return systemSocket{deadlineIgnorer{c}} })
+		g.dial()
+		sleepPastDeadline()
+		_, err := g.Send(g.within(150*time.Millisecond), toQueue("q"), amqpjms.NewText("first"))
+		requireFate(t, err, amqpjms.ErrNotSent)
+		_, err = g.Send(g.within(150*time.Millisecond), toQueue("q"), amqpjms.NewText("second"))
+		require.NoError(t, err)
 	})
 }
 

@@ -58,26 +58,22 @@ func isSocket(conn net.Conn) bool {
 // It polls, so that the usual read and call pay only for an atomic value, and so that the reader can also get to an
 // end of the stream behind those bytes.
 func (c *Conn) AwaitLateReader(ctx context.Context) {
-	if !c.isPastDeadline() {
+	deadline := c.readDeadline.Load()
+	if deadline == 0 || time.Since(c.began) < time.Duration(deadline) {
 		return
 	}
-	limit := time.After(lateLimit)
-	for c.isPastDeadline() {
+	// The limit outlasts this call, so that later calls do not wait in vain for the same deadline.
+	time.AfterFunc(lateLimit, func() { c.readDeadline.CompareAndSwap(deadline, 0) })
+	for c.readDeadline.Load() == deadline {
 		select {
 		case <-time.After(time.Millisecond):
-		case <-limit:
-			c.readDeadline.Store(0) // so that later calls do not wait in vain too
 		case <-c.over:
 			return
 		case <-ctx.Done():
 			return
 		}
 	}
-}
-
-func (c *Conn) isPastDeadline() bool {
-	deadline := time.Duration(c.readDeadline.Load())
-	return deadline != 0 && time.Since(c.began) >= deadline
+	c.AwaitLateReader(ctx) // the reader may have computed its new deadline before the freeze
 }
 
 // SetWriteDeadline gives each further write as much time as is left until t, because the Conn also sends
