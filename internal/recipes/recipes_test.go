@@ -247,10 +247,10 @@ func TestBridgeBehindABrokerThatDeliversEarly(t *testing.T) {
 					assert.NoError(t, Bridge(t.Context(), near, far.Client, queue("orders"), queue("dead")))
 				}()
 				if row.wait > 0 {
-					time.Sleep(row.wait - 1)
+					time.Sleep(row.wait - time.Nanosecond)
 					synctest.Wait()
 					require.Zero(t, far.Status().Sent, "before its time")
-					time.Sleep(1)
+					time.Sleep(time.Nanosecond)
 				}
 				synctest.Wait()
 				require.Equal(t, row.dead, len(source.Messages("dead")) == 1, "a dead letter")
