@@ -1,0 +1,25 @@
+package transport
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// A freeze can begin after the reader has computed a deadline, and before it sets that deadline. freeze_test.go in
+// internal/clienttest has the other cases.
+func TestNewDeadlineThatHasPassedDoesNotEndTheWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const sets, fails = 10 * time.Millisecond, 20 * time.Millisecond
+		c := Wrap(&scriptConn{}, MinFrame, 1)
+		c.readDeadline.Store(int64(time.Second))
+		time.Sleep(time.Minute)
+		time.AfterFunc(sets, func() { c.readDeadline.Store(int64(2 * time.Second)) })
+		time.AfterFunc(fails, c.Abort)
+		start := time.Now()
+		c.AwaitLateReader(t.Context())
+		require.Equal(t, fails, time.Since(start))
+	})
+}
