@@ -328,6 +328,15 @@ func (b Body) charset() (charset.Charset, string, error) {
 	return parseContentType(b.ContentType).charset(b.ContentEncoding)
 }
 
+// isUTF8Data reports whether the body is a text in data that claims to be UTF-8, and is not compressed.
+func (b Body) isUTF8Data() bool {
+	if b.form() != formData || b.Kind() != TextMessage {
+		return false
+	}
+	cs, _, err := b.charset()
+	return err == nil && cs == charset.UTF8
+}
+
 // Bytes returns the bytes of a BytesMessage, never nil. It joins several data sections, and returns
 // a single one without copying. It does not decompress. The error, a *[ValueError], is for another
 // kind of message or an invalid body.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"math"
-	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -727,10 +726,7 @@ func (c *checker) body() {
 		// service-bus: receive-jms-header-defaults-message-producer, receive-lib-map, receive-lib-stream
 		c.each(in, "not data: the Java SDK's getBody throws, the Go SDK's Body is nil", func(p *Peer) bool { return p.TextAsData })
 	}
-	if b.Kind() == MapMessage && c.m.mapHasHighText() {
-		// live: MapMessage of a character above U+FFFF: Go to JMS
-		c.defect(in, productActiveMQ, "a character above U+FFFF in a map becomes invalid UTF-8, and Qpid JMS loses the message")
-	}
+	c.modifiedUTF8(b)
 	if b.Kind() == StreamMessage {
 		c.stream()
 	}
@@ -890,26 +886,6 @@ func readableObject(v any) bool {
 		return string(v) != wire.Described.String()
 	}
 	return true
-}
-
-// mapHasHighText reports whether a map body has a string value with a character above U+FFFF, four
-// bytes in UTF-8.
-func (m *RawMessage) mapHasHighText() bool {
-	for s := range m.BodySections() {
-		if s.Kind != SectionAMQPValue { // or the footer
-			return false
-		}
-		r := wire.NewReader(s.Value)
-		_, n := r.Map() // 0 entries if it is not a map
-		for range n {
-			r.Skip()
-			text, _ := RawValue(r.Value()).text(wire.String)
-			if slices.ContainsFunc(text, func(b byte) bool { return b >= 0xf0 }) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // body returns as much of the body as Check needs, and the number of sections: data and text in

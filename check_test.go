@@ -182,7 +182,7 @@ func TestCheck(t *testing.T) {
 			"body: Qpid JMS: several sections: only the last is read", "body: Qpid JMS: no x-opt-jms-msg-type: read as an ObjectMessage, not a StreamMessage",
 		}},
 		{"map with characters above U+FFFF", ActiveMQ(), header + `00 53 72 c1 17 02 a3 12 "x-opt-jms-msg-type" 51 02 00 53 77 c1 0f 04 a1 01 "a" a1 00 a1 01 "b" a1 04 f09f9880`, []string{
-			"body: ActiveMQ Classic: a character above U+FFFF in a map becomes invalid UTF-8, and Qpid JMS loses the message",
+			"body: ActiveMQ Classic: with the jms transformer, a character above U+FFFF in a map becomes invalid UTF-8, and Qpid JMS loses the message",
 		}},
 		{"map with keys above U+FFFF", ActiveMQ(), header + `00 53 72 c1 17 02 a3 12 "x-opt-jms-msg-type" 51 02 00 53 77 c1 0c 02 a1 04 f09f9880 a1 03 efbfbd`, nil},
 		{"body contradicts kind", Artemis(), header + kind + `00 53 77 c1 01 00`, []string{

@@ -125,3 +125,54 @@ func arrayHasInvalidString(b []byte, depth int) bool {
 	}
 	return false
 }
+
+// modifiedUTF8 reports the texts of a body that Classic's jms transformer delivers in Java's modified UTF-8.
+func (c *checker) modifiedUTF8(b Body) {
+	report := func(character, effect string) {
+		if character != "" {
+			c.defect("body", productActiveMQ, "with the jms transformer, "+character+effect)
+		}
+	}
+	if b.Kind() == MapMessage {
+		// live: MapMessage of a character above U+FFFF: Go to JMS
+		report(c.m.modifiedInMap(), " in a map becomes invalid UTF-8, and Qpid JMS loses the message")
+	}
+	// Classic goes by the content type alone, even for a BytesMessage.
+	data, asClassic := joined(b.Data), Body{ContentType: b.ContentType, Data: b.Data}
+	if character := modifiedCharacter(data); character != "" && utf8.Valid(data) && asClassic.isUTF8Data() {
+		// classic-text: json, text-data-body
+		report(character, " in data with a text's content type becomes invalid UTF-8, and Qpid JMS loses a TextMessage")
+	}
+}
+
+// modifiedCharacter names the first character of a text that modified UTF-8 writes differently, or returns "".
+func modifiedCharacter(text []byte) string {
+	for _, b := range text {
+		switch {
+		case b >= 0xf0: // the first of four bytes
+			return "a character above U+FFFF"
+		case b == 0:
+			return "the character U+0000"
+		}
+	}
+	return ""
+}
+
+// modifiedInMap is modifiedCharacter for the string values of a map body.
+func (m *RawMessage) modifiedInMap() string {
+	for s := range m.BodySections() {
+		if s.Kind != SectionAMQPValue { // or the footer
+			break
+		}
+		r := wire.NewReader(s.Value)
+		_, n := r.Map() // 0 entries if it is not a map
+		for range n {
+			r.Skip()
+			text, _ := RawValue(r.Value()).text(wire.String)
+			if character := modifiedCharacter(text); character != "" {
+				return character
+			}
+		}
+	}
+	return ""
+}

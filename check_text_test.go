@@ -5,7 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/Azure/go-amqp"
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestCheckFindsInvalidUTF8Anywhere(t *testing.T) {
@@ -56,4 +58,50 @@ func TestCheckFindsInvalidUTF8InIDsAndKeys(t *testing.T) {
 
 func TestCheckTakesAnyBytesInBinary(t *testing.T) {
 	assert.NotContains(t, fmt.Sprint(Check(encoded(t, `00 53 77 c0 06 01 a0 03 a1 01 ff`), BrokerJ())), "UTF-8")
+}
+
+// TestProtocols/classic/emoji… in internal/interop shows these cases on the broker.
+func TestCheckReportsWhatClassicsTransformerBreaks(t *testing.T) {
+	const inData = " in data with a text's content type becomes invalid UTF-8, and Qpid JMS loses a TextMessage"
+	data := func(contentType, text string) Body {
+		return Body{ContentType: contentType, Data: [][]byte{[]byte(text)}}
+	}
+	asBytes := data("application/json", `"😀"`)
+	asBytes.Annotation = int8(BytesMessage)
+	for _, row := range []struct {
+		rule string
+		body Body
+		want string
+	}{
+		{"JSON", data("application/json", `"Grüße 😀"`), "a character above U+FFFF" + inData},
+		{"TextDataBody", must(TextDataBody("😀")), "a character above U+FFFF" + inData},
+		{"a BytesMessage with a text's content type", asBytes, "a character above U+FFFF" + inData},
+		{"U+0000", data("text/plain", "a\x00"), "the character U+0000" + inData},
+		{"U+0000 in a map", must(MapBody(map[string]any{"k": "\x00"})), "the character U+0000 in a map becomes invalid UTF-8, and Qpid JMS loses the message"},
+
+		{"characters up to U+FFFF", data("application/json", "\"ü€\uffff\""), ""},
+		{"TextBody", must(TextBody("😀\x00")), ""},
+		{"BytesBody", BytesBody([]byte("😀\x00")), ""},
+		{"no content type", data("", "😀"), ""},
+		{"another charset", data("text/plain; charset=iso-8859-1", "😀"), ""},
+		{"invalid UTF-8, which stays bytes", data("text/plain", "😀\xff"), ""},
+	} {
+		t.Run(row.rule, func(t *testing.T) {
+			m := &amqp.Message{Data: row.body.Data, Value: row.body.Value, Properties: &amqp.MessageProperties{ContentType: &row.body.ContentType}}
+			if row.body.Annotation != nil {
+				m.Annotations = amqp.Annotations{AnnotationMessageKind: row.body.Annotation}
+			}
+			found := func(p Peer) (what string) {
+				for _, problem := range must(CheckMessage(m, p)) {
+					if rest, ok := strings.CutPrefix(problem.String(), "body: ActiveMQ Classic: with the jms transformer, "); ok {
+						what += rest
+					}
+				}
+				return what
+			}
+			require.Equal(t, row.want, found(ActiveMQ()))
+			require.Equal(t, row.want, found(Peer{}))
+			require.Empty(t, found(Artemis()))
+		})
+	}
 }

@@ -27,6 +27,29 @@ func TestConvertedMessagesReadAsInQpidJMS(t *testing.T) {
 	}
 }
 
+// classicTextSet returns the texts in which Classic's jms transformer has split a character.
+func classicTextSet() fixtureSet {
+	return fixtureSet{"classic-text", "classic-text", golden.ProtocolKeys(), receiveView, 2}
+}
+
+func TestSplitCharactersReadAsSent(t *testing.T) {
+	set := classicTextSet()
+	cases := set.cases(t)
+	require.Len(t, cases, set.n)
+	for _, c := range cases {
+		t.Run(c.Name, func(t *testing.T) {
+			assert.Empty(t, set.view(t, c).differences(c))
+			m := convertedFixture{Case: c}
+			v := m.viewAt(t, ActiveMQ(), c.Wire())
+			assert.Equal(t, m.text("set.body"), string(must(v.Payload())))
+
+			_, err := must(v.Body()).Text()
+			assert.Error(t, err, "a Body stays strict, or a send would take these bytes")
+			assert.Contains(t, fmt.Sprint(Check(c.Wire(), ActiveMQ())), "body: Qpid JMS: cannot be read, and the message is lost")
+		})
+	}
+}
+
 // A convertedFixture is a message that a broker has converted from another protocol.
 type convertedFixture struct {
 	golden.Case

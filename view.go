@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/charset"
 	"github.com/amqpjms/amqpjms/internal/selector"
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
@@ -479,13 +480,30 @@ func (v View) AnnotatedKind() (Opt[MessageKind], error) {
 	return messageKind(n)
 }
 
-// Text returns the text of a TextMessage; see [Body.Text].
+// Text returns the text of a TextMessage; see [Body.Text]. If the Peer is ActiveMQ Classic, Text restores the
+// characters above U+FFFF, such as emoji, that the broker has split in data. [View.Body] keeps them as they arrived.
 func (v View) Text() (Opt[string], error) {
 	b, err := v.bodyWith(wire.String, wire.Symbol)
 	if err != nil {
 		return Opt[string]{}, err
 	}
-	return b.Text()
+	text, err := b.Text()
+	if err != nil {
+		if restored, ok := v.restored(b, joined(b.Data)); ok {
+			return Some(string(restored)), nil
+		}
+	}
+	return text, err
+}
+
+// restored returns the data of b as its sender wrote it, if it is a text in which the peer has split characters. Body
+// does not restore them, since a send and Check must treat such a text as invalid.
+func (v View) restored(b Body, data []byte) (text []byte, ok bool) {
+	if !v.from().peer.splitsCharacters() {
+		return nil, false
+	}
+	text, ok = charset.JoinSurrogates(data)
+	return text, ok && b.isUTF8Data() // last, as it allocates
 }
 
 // Bytes returns the bytes of a BytesMessage; see [Body.Bytes]. Bytes that Artemis's core client
@@ -529,7 +547,8 @@ func (v View) Object() (any, error) {
 	return b.Object()
 }
 
-// Payload returns the message's bytes; see [Body.Payload], and [View.Bytes] for compressed ones.
+// Payload returns the message's bytes; see [Body.Payload], and [View.Bytes] for compressed ones. It restores
+// a text from ActiveMQ Classic as [View.Text] does.
 func (v View) Payload() ([]byte, error) {
 	b, err := v.bodyWith(wire.String, wire.Symbol, wire.Binary, wire.Array)
 	if err == nil {
@@ -538,7 +557,11 @@ func (v View) Payload() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b.Payload()
+	data, err := b.Payload()
+	if restored, ok := v.restored(b, data); ok {
+		return restored, nil
+	}
+	return data, err
 }
 
 // A Correlation selects the id of a request that becomes its reply's correlation-id. It depends on

@@ -1,6 +1,7 @@
 package amqpjms
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"maps"
@@ -486,6 +487,78 @@ func TestAnswer(t *testing.T) {
 
 // Reading decoded messages never panics, nor does Check for any bytes.
 // No method takes a malformed body for an empty one.
+func TestViewRestoresSplitCharacters(t *testing.T) {
+	const split = "\xed\xa0\xbd\xed\xb8\x80" // U+1F600, as in testdata/classic-text
+	in := func(contentType string, sections ...string) Body {
+		b := Body{ContentType: contentType}
+		for _, s := range sections {
+			b.Data = append(b.Data, []byte(s))
+		}
+		return b
+	}
+	compressed, annotated := in("application/json", split), in("application/json", split)
+	compressed.ContentEncoding, annotated.Annotation = "gzip", int8(BytesMessage)
+	for _, row := range []struct {
+		rule string
+		peer Peer
+		body Body
+		want string // or "" if Text fails, and Payload returns the data
+	}{
+		{"JSON", ActiveMQ(), in("application/json", `"ü`+split+split+`한"`), `"ü😀😀한"`},
+		{"the first and the last character", ActiveMQ(), in("text/plain", "\xed\xa0\x80\xed\xb0\x80\xed\xaf\xbf\xed\xbf\xbf"), "\U00010000\U0010ffff"},
+		{"beside valid characters", ActiveMQ(), in("text/plain; charset=utf-8", "😀\ufffd"+split+"\ufffd"), "😀\ufffd😀\ufffd"},
+		{"across two sections", ActiveMQ(), in("text/plain", split[:2], split[2:]), "😀"},
+		{"valid text", ActiveMQ(), in("text/plain", "😀한\ufffd"), "😀한\ufffd"},
+		{"another charset", ActiveMQ(), in("text/plain; charset=iso-8859-1", split), "í\u00a0½í¸\u0080"},
+
+		{"another broker", Artemis(), in("text/plain", split), ""},
+		{"no Peer", Peer{}, in("text/plain", split), ""},
+		{"bytes", ActiveMQ(), in("application/octet-stream", split), ""},
+		{"a BytesMessage with a text's content type", ActiveMQ(), annotated, ""},
+		{"compressed", ActiveMQ(), compressed, ""},
+		{"ASCII", ActiveMQ(), in("text/plain; charset=us-ascii", split), ""},
+		{"half a pair", ActiveMQ(), in("text/plain", split[:3]+"abc"), ""},
+		{"a cut pair", ActiveMQ(), in("text/plain", split[:5]), ""},
+		{"a reversed pair", ActiveMQ(), in("text/plain", split[3:]+split[:3]), ""},
+		{"a pair with a wrong byte", ActiveMQ(), in("text/plain", split[:5]+"a"), ""},
+		{"a pair before an invalid byte", ActiveMQ(), in("text/plain", split+"\xff"), ""},
+		{"a pair and Java's U+0000", ActiveMQ(), in("text/plain", split+"\xc0\x80"), ""},
+	} {
+		t.Run(row.rule, func(t *testing.T) {
+			data := string(slices.Concat(row.body.Data...))
+			for _, v := range viewsOfBody(t, row.peer, row.body) {
+				text, err := v.Text()
+				require.Equal(t, row.want == "", err != nil, "error %v", err)
+				require.Equal(t, row.want, text.Or(""))
+				require.Equal(t, cmp.Or(row.want, data), string(must(v.Payload())))
+				require.Equal(t, data, string(slices.Concat(must(v.Body()).Data...)), "the message stays as it is")
+			}
+		})
+	}
+}
+
+func TestViewAllocsNoMoreForValidTextFromClassic(t *testing.T) {
+	body := Body{ContentType: "application/json", Data: [][]byte{[]byte(`"한`), []byte(`😀"`)}}
+	allocs := func(p Peer) (counts []float64) {
+		for _, v := range viewsOfBody(t, p, body) {
+			counts = append(counts, testing.AllocsPerRun(20, func() { must(v.Text()) }), testing.AllocsPerRun(20, func() { must(v.Payload()) }))
+		}
+		return counts
+	}
+	require.Equal(t, allocs(Artemis()), allocs(ActiveMQ()))
+}
+
+// viewsOfBody returns the views of a decoded and of an encoded message, whose body may be invalid.
+func viewsOfBody(t *testing.T, p Peer, b Body) []View {
+	m := &amqp.Message{Data: b.Data, Properties: &amqp.MessageProperties{ContentType: &b.ContentType, ContentEncoding: &b.ContentEncoding}}
+	if b.Annotation != nil {
+		m.Annotations = amqp.Annotations{AnnotationMessageKind: b.Annotation}
+	}
+	raw := new(RawMessage)
+	require.NoError(t, raw.Parse(must(m.MarshalBinary())))
+	return []View{Consumer{Peer: p}.View(m, time.Time{}), Consumer{Peer: p}.ViewRaw(raw, time.Time{})}
+}
+
 func TestViewMalformedBody(t *testing.T) {
 	for _, body := range []string{`00 53 75 a0 05 01`, `00 53 76 40`, `00 53 77 a1 02 "a"`, `00 53 77 40 00 53 77 40`} {
 		var m RawMessage

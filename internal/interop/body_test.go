@@ -62,6 +62,11 @@ var bodies = []struct {
 		"text", jms("grüße \U0001f600\n"), "text",
 		func(v amqpjms.View) (any, error) { return v.Text() }, amqpjms.Some("grüße \U0001f600\n"),
 	}, {
+		amqpjms.TextMessage, "TextMessage of a character above U+FFFF",
+		func(w amqpjms.Editor, m *amqp.Message) error { return w.SetText(m, emojiText) },
+		"text", jms(emojiText), "text",
+		func(v amqpjms.View) (any, error) { return v.Text() }, amqpjms.Some(emojiText),
+	}, {
 		amqpjms.TextMessage, "empty TextMessage",
 		func(w amqpjms.Editor, m *amqp.Message) error { return w.SetText(m, "") },
 		"text", jms(""), "text",

@@ -26,8 +26,8 @@ func features() []feature {
 	var all []feature
 	for _, some := range [][]feature{
 		peerFeatures(), idFeatures(), headerFeatures(), expirationFeatures(), delayFeatures(), redeliveryFeatures(),
-		destinationFeatures(), selectorFeatures(), selectorsLiveFeatures(), bodyFeatures(), charFeatures(), propertyFeatures(), groupFeatures(), linkFeatures(), amqp091Features(), checkFeatures(), workersFeatures(),
-		encodedFeatures(),
+		destinationFeatures(), selectorFeatures(), selectorsLiveFeatures(), bodyFeatures(), charFeatures(), propertyFeatures(), emojiFeatures(),
+		groupFeatures(), linkFeatures(), amqp091Features(), checkFeatures(), workersFeatures(), encodedFeatures(),
 	} {
 		all = append(all, some...)
 	}

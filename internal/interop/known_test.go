@@ -147,6 +147,9 @@ var known = map[string]byBroker{
 	"MapMessage of a character above U+FFFF: JMS to Go": {
 		"AMQ": {"corrupted", `the body is map[string]interface {}{"smile":"\xed\xa0\xbd\xed\xb8\x80"}, not map[string]interface {}{"smile":"😀"}`},
 	},
+	"JSON as data, with a character above U+FFFF: Go to JMS": {
+		"AMQ": {"corrupted, lost by Qpid JMS", `it is refused: receive: error "Cannot decode String in UTF-8: Input length = 3"`},
+	},
 	// Qpid JMS reads only the last section, ActiveMQ only the first.
 	"several data sections: Go to JMS": {
 		"AMQ":  {"only the first", "the body is bytes 01, not bytes 010203"},

@@ -66,6 +66,7 @@ func (s protocolSite) artemisRecipes(t *testing.T) {
 	t.Run("OpenWire responder without advisories", func(t *testing.T) {
 		s.askOpenWire(t, c, "?jms.watchTopicAdvisories=false")
 	})
+	t.Run("emoji over OpenWire", func(t *testing.T) { s.emojiOverOpenWire(t, c) })
 }
 
 func (s protocolSite) classicRecipes(t *testing.T) {
@@ -98,6 +99,9 @@ func (s protocolSite) classicRecipes(t *testing.T) {
 		s.answerOpenWire(t, c, false)
 	})
 	t.Run("OpenWire responder", func(t *testing.T) { s.askOpenWire(t, c, "") })
+	t.Run("emoji over OpenWire", func(t *testing.T) { s.emojiOverOpenWire(t, c) })
+	t.Run("emoji through the transformer", func(t *testing.T) { s.emojiThroughTransformer(t, c) })
+	t.Run("emoji fixtures", s.splitTextFixtures)
 }
 
 func (s protocolSite) rabbitRecipes(t *testing.T) {

@@ -1,0 +1,51 @@
+package charset
+
+import (
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// pairSize is the size of a character above U+FFFF in Java's modified UTF-8: two surrogates of three bytes each.
+const pairSize = 6
+
+// JoinSurrogates returns a copy of text as UTF-8, if its only fault is that it has pairs of surrogates. For valid
+// UTF-8, and for any other fault, ok is false.
+func JoinSurrogates(text []byte) (joined []byte, ok bool) {
+	if utf8.Valid(text) {
+		return nil, false
+	}
+	var copied int // how many bytes of text are in joined
+	for i := 0; i < len(text); {
+		r, size := utf8.DecodeRune(text[i:])
+		if r != utf8.RuneError || size > 1 {
+			i += size
+			continue
+		}
+		r = surrogatePair(text[i:])
+		if r == utf8.RuneError {
+			return nil, false
+		}
+		if joined == nil { // only now, as binary data usually has another fault first
+			joined = make([]byte, 0, len(text))
+		}
+		joined = append(joined, text[copied:i]...)
+		joined = utf8.AppendRune(joined, r)
+		i += pairSize
+		copied = i
+	}
+	return append(joined, text[copied:]...), true
+}
+
+// surrogatePair returns the character of the pair with which b starts, or else utf8.RuneError.
+func surrogatePair(b []byte) rune {
+	if len(b) < pairSize {
+		return utf8.RuneError
+	}
+	half := func(b []byte) rune {
+		if b[0] != 0xed || utf8.RuneStart(b[1]) || utf8.RuneStart(b[2]) {
+			return utf8.RuneError
+		}
+		return 0xd000 | rune(b[1]&0x3f)<<6 | rune(b[2]&0x3f)
+	}
+	return utf16.DecodeRune(half(b), half(b[pairSize/2:]))
+}

@@ -1,0 +1,232 @@
+//go:build interop
+
+package interop
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/golden"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// This file shows what becomes of a character above U+FFFF. It proves the section on emoji in docs/java-clients.md.
+
+const (
+	emojiText = "aü€😀z" // characters of one to four bytes
+	emojiJSON = `{"note":"` + emojiText + `"}`
+	splitText = "aü€\xed\xa0\xbd\xed\xb8\x80z" // emojiText in Java's modified UTF-8
+)
+
+func jsonAsData(encoded string) amqpjms.Body {
+	return amqpjms.Body{ContentType: "application/json", Data: [][]byte{[]byte(encoded)}}
+}
+
+// emojiFeatures returns rows of the table. bodies has those for a text body and a map.
+func emojiFeatures() []feature {
+	return []feature{
+		{name: "JSON as data, with a character above U+FFFF: Go to JMS", run: emojiJSONToJMS},
+		{name: "JSON as data, with a character above U+FFFF: JMS to Go", run: emojiJSONToGo},
+		{name: "JSON as data, with a character above U+FFFF: Go to Go", run: emojiJSONWithinGo},
+		{name: "property of a character above U+FFFF: Go to JMS", run: emojiPropertyToJMS},
+		{name: "property of a character above U+FFFF: JMS to Go", run: emojiPropertyToGo},
+	}
+}
+
+func (s *site) sendEmojiJSON(t *testing.T) node {
+	q, m := s.node(t, "queue"), new(amqp.Message)
+	s.writer().SetBody(m, jsonAsData(emojiJSON))
+	s.client.send(t, s.producer(q), m)
+	return q
+}
+
+func emojiJSONToJMS(t *testing.T, s *site) (d diff) {
+	q := s.sendEmojiJSON(t)
+	got, err := s.do(t, command{Op: "receive", Destination: &q.jms})
+	if err != nil {
+		d.refusedByJMS("it", err)
+		return d
+	}
+	require.NotNil(t, got.Message)
+	d.want("the body", jms(emojiJSON), got.Message.Body)
+	return d
+}
+
+// A JMS application can send data only as a BytesMessage.
+func emojiJSONToGo(t *testing.T, s *site) (d diff) {
+	q := s.node(t, "queue")
+	s.app.send(t, q.jms, message{Kind: "bytes", Body: ptr(jms([]byte(emojiJSON))), DeliveryMode: s.jmsMode()})
+	d.want("the payload", emojiJSON, string(must(s.client.receive(t, q).view.Payload())))
+	return d
+}
+
+func emojiJSONWithinGo(t *testing.T, s *site) (d diff) {
+	v := s.client.receive(t, s.sendEmojiJSON(t)).view
+	d.want("the text", emojiJSON, textIn(v))
+	d.want("the payload", emojiJSON, string(must(v.Payload())))
+	return d
+}
+
+func emojiPropertyToJMS(t *testing.T, s *site) (d diff) {
+	q, m := s.node(t, "queue"), text("")
+	require.NoError(t, s.writer().SetProperty(m, "p", emojiText))
+	s.client.send(t, s.producer(q), m)
+	d.want("the property", jms(emojiText), s.app.receive(t, q.jms).Properties["p"])
+	return d
+}
+
+func emojiPropertyToGo(t *testing.T, s *site) (d diff) {
+	q := s.node(t, "queue")
+	s.app.send(t, q.jms, message{Properties: []property{{"p", jms(emojiText)}}, DeliveryMode: s.jmsMode()})
+	d.want("the property", emojiText, propertyIn(s.client.receive(t, q).view))
+	return d
+}
+
+// unreadable stands for a value whose getter fails.
+const unreadable = "an error"
+
+// propertyIn returns the text of the property p.
+func propertyIn(v amqpjms.View) string {
+	text, err := v.Property("p").Text()
+	if err != nil {
+		return unreadable
+	}
+	return text.Or("")
+}
+
+// emojiOverOpenWire shows that a text keeps an emoji in both directions, and that a property and a map do not.
+func (s protocolSite) emojiOverOpenWire(t *testing.T, c service) {
+	const garbled = "aü€\ufffd\ufffdz"
+	s.app.connect(t, "openwire://"+s.openWire)
+	q, entries := s.ownQueue(t), map[string]any{"p": emojiText}
+	t.Run("to Java", func(t *testing.T) {
+		pass := func(m *amqpjms.Message) view {
+			c.send(t, q.producer(), m)
+			return s.app.receive(t, q.jms)
+		}
+		got := pass(emojiInBodyAndProperty())
+		assert.Equal(t, jms(emojiText).String(), got.Body.String())
+		assert.Equal(t, jms(garbled).String(), got.Properties["p"].String())
+		assert.Equal(t, jms(emojiJSON).String(), pass(&amqpjms.Message{Body: jsonAsData(emojiJSON)}).Body.String())
+		assert.Equal(t, jms(map[string]any{"p": garbled}).String(), pass(&amqpjms.Message{Body: must(amqpjms.MapBody(entries))}).Body.String())
+	})
+	t.Run("to Go", func(t *testing.T) {
+		in := c.mailbox(t, q.consumer())
+		s.app.send(t, q.jms, message{Body: ptr(jms(emojiText)), Properties: []property{{"p", jms(emojiText)}}})
+		s.app.send(t, q.jms, message{Kind: "map", Body: ptr(jms(entries))})
+		withProperty, withMap := in.next(t), in.next(t)
+		assert.Equal(t, emojiText, textIn(withProperty))
+		if s.broker.product == activeMQ().product {
+			assert.Equal(t, unreadable, propertyIn(withProperty))
+			_, err := withMap.Object()
+			assert.ErrorContains(t, err, "not valid UTF-8")
+			return
+		}
+		assert.Equal(t, garbled, propertyIn(withProperty))
+		assert.Equal(t, map[string]any{"p": garbled}, must(withMap.Map()))
+	})
+}
+
+func emojiInBodyAndProperty() *amqpjms.Message {
+	m := amqpjms.NewText(emojiText)
+	m.Properties = []amqpjms.Entry{{Name: "p", Value: emojiText}}
+	return m
+}
+
+// emojiThroughTransformer sends from Go to Go. c is connected to Classic's jms transformer.
+func (s protocolSite) emojiThroughTransformer(t *testing.T, c service) {
+	q := s.ownQueue(t)
+	in := c.mailbox(t, q.consumer())
+	pass := func(t *testing.T, p amqpjms.Producer, m *amqpjms.Message) amqpjms.View {
+		c.send(t, p, m)
+		return in.next(t)
+	}
+	large := `["` + strings.Repeat(emojiText, 300_000/len(emojiText)) + `"]`
+	for name, row := range map[string]struct {
+		body amqpjms.Body
+		want string
+	}{
+		"JSON":           {jsonAsData(emojiJSON), emojiJSON},
+		"JSON of 300 kB": {jsonAsData(large), large},
+		"TextDataBody":   {must(amqpjms.TextDataBody(emojiText)), emojiText},
+	} {
+		t.Run(name, func(t *testing.T) {
+			v := pass(t, q.producer(), &amqpjms.Message{Body: row.body})
+			for _, again := range []amqpjms.ResendOptions{{}, {DeliveryDelay: time.Millisecond}} {
+				assertSplitButWhole(t, v, row.want)
+				require.NoError(t, c.Resend(patiently(t), q.destination, v, &again))
+				v = in.next(t)
+			}
+			assertSplitButWhole(t, v, row.want)
+		})
+	}
+	t.Run("BytesBody", func(t *testing.T) {
+		for _, sent := range []string{emojiText, splitText} {
+			v := pass(t, q.producer(), &amqpjms.Message{Body: amqpjms.BytesBody([]byte(sent))})
+			assert.Equal(t, sent, string(must(v.Bytes())))
+			assert.Equal(t, sent, string(must(v.Payload())))
+		}
+	})
+	t.Run("BytesMessage with a text's content type", func(t *testing.T) {
+		body := jsonAsData(emojiText)
+		body.Annotation = int8(amqpjms.BytesMessage)
+		assert.Equal(t, splitText, string(must(pass(t, q.producer(), &amqpjms.Message{Body: body}).Payload())))
+	})
+	t.Run("U+0000", func(t *testing.T) {
+		for _, body := range []amqpjms.Body{must(amqpjms.TextDataBody("a\x00z")), must(amqpjms.MapBody(map[string]any{"p": "a\x00z"}))} {
+			assert.Contains(t, string(pass(t, q.producer(), &amqpjms.Message{Body: body}).Encoded()), "a\xc0\x80z")
+		}
+	})
+	t.Run("property", func(t *testing.T) {
+		m, delayed := emojiInBodyAndProperty(), q.producer()
+		assert.Equal(t, emojiText, propertyIn(pass(t, q.producer(), m)))
+
+		delayed.DeliveryDelay = 2 * time.Second
+		stored := pass(t, delayed, m)
+		assert.Equal(t, emojiText, textIn(stored))
+		assert.Equal(t, unreadable, propertyIn(stored))
+		_, _, err := stored.Parts()
+		assert.Error(t, err)
+		assert.ErrorIs(t, c.Resend(patiently(t), q.destination, stored, &amqpjms.ResendOptions{DeliveryDelay: time.Second}), amqpjms.ErrNotSent)
+	})
+}
+
+// assertSplitButWhole checks that Text and Payload restore a text that Qpid JMS could not read.
+func assertSplitButWhole(t *testing.T, v amqpjms.View, want string) {
+	t.Helper()
+	assert.True(t, textIn(v) == want, "Text returns %.40q, want %.40q", textIn(v), want)
+	payload := string(must(v.Payload()))
+	assert.True(t, payload == want, "Payload returns %.40q, want %.40q", payload, want)
+	assert.Contains(t, amqpjms.Check(v.Encoded(), amqpjms.ActiveMQ()),
+		amqpjms.Problem{In: "body", Who: "Qpid JMS", What: "cannot be read, and the message is lost: text (not shown): not valid UTF-8"})
+}
+
+// splitTextFixtures checks that Classic still delivers the bytes of testdata/classic-text, and that Qpid JMS still fails on them.
+// A failure shows the lines for a new recording.
+func (s protocolSite) splitTextFixtures(t *testing.T) {
+	sender := s.broker.dial(t, s.jmsTransformer)
+	bodies := map[string]amqpjms.Body{"json": jsonAsData(emojiJSON), "text-data-body": must(amqpjms.TextDataBody(emojiText))}
+	cases := golden.Read(t, "../../testdata/classic-text/*.txt", golden.ProtocolKeys()...)
+	require.Len(t, cases, len(bodies))
+	s.app.connect(t, s.url())
+	for _, c := range cases {
+		q, body := s.queue(t, c.Name), bodies[c.Name]
+		m := &amqp.Message{Data: body.Data, Properties: &amqp.MessageProperties{
+			MessageID: "ID:1", CreationTime: ptr(time.UnixMilli(1_800_000_000_000)), ContentType: &body.ContentType,
+		}}
+		if body.Annotation != nil {
+			m.Annotations = amqp.Annotations{amqpjms.AnnotationMessageKind: body.Annotation}
+		}
+		sender.transmit(t, q.destination, m)
+		assert.Equal(t, convertedWire(t, c.Wire()), convertedWire(t, s.client.receive(t, q).encoded), c.At())
+
+		sender.transmit(t, q.destination, m)
+		_, err := s.app.do(t, command{Op: "receive", Destination: &q.jms})
+		recorded, _ := c.Value("error.message")
+		assert.ErrorContains(t, err, recorded.V.(string), c.At())
+	}
+}
