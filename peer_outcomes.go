@@ -24,6 +24,22 @@ func (p *Peer) mayCloseForSize(size int, err error) bool {
 	return errors.As(err, &closed) && closed.RemoteErr != nil && closed.RemoteErr.Condition == amqp.ErrCondDecodeError
 }
 
+// refusesLogin reports whether err says that the peer has checked the login of an open connection again, and has refused
+// it. Artemis does that after its security-invalidation-interval, and before 2.58 leaves the connection open
+// (SecurityStoreImpl.check). The description can start with codes of its AMQP layer. Only the first code of the server
+// counts, as a later one may be part of a name, such as that of a forbidden reply-to.
+func (p *Peer) refusesLogin(err error) bool {
+	if p.Product != productArtemis {
+		return false
+	}
+	var remote *amqp.Error
+	if !errors.As(err, &remote) || remote.Condition != amqp.ErrCondUnauthorizedAccess && remote.Condition != amqp.ErrCondInternalError {
+		return false
+	}
+	_, code, _ := strings.Cut(remote.Description, "AMQ229")
+	return strings.HasPrefix(code, "031: Unable to validate user")
+}
+
 // otherExchange returns the exchange in an address of RabbitMQ, unless that is amq.topic or there is none.
 func otherExchange(address string) (name string, ok bool) {
 	name, ok = strings.CutPrefix(address, exchangesV2)

@@ -99,6 +99,8 @@ type Answer struct {
 	Blocked bool   // grant a sender no credit
 	Silence bool   // do not answer
 
+	Description string // of the error with which it refuses
+
 	PlainTarget    bool // take a coordinator for an ordinary target
 	RefuseSilently bool // refuse with a null terminus and a detach without an error
 	PreSettles     bool // settle each delivery to a receiver as it is sent

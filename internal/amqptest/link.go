@@ -40,6 +40,8 @@ func (c *connection) Attach(p *protocol.Link) {
 	case l.answer.Silence:
 	case l.answer.RefuseSilently:
 		l.Refuse(nil)
+	case l.answer.Description != "":
+		l.Refuse(protocol.Explained(l.answer.Refuse, l.answer.Description))
 	case l.answer.Refuse != "":
 		l.Refuse(Failure(l.answer.Refuse, nil))
 	default:

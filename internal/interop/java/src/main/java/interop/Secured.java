@@ -52,7 +52,10 @@ record Secured(int port, int certificatePort, Path dir) {
         }
     }
 
-    /** Sets up the JAAS domains "password" and "certificate". Each user has a role of the same name. */
+    /**
+     * Sets up the JAAS domains "password" and "certificate". Each user has a role of the same name. As with
+     * {@code artemis create}, the broker notices a change to the files users and roles.
+     */
     void useJaas(String modulePackage, String roleOption) throws Exception {
         Files.write(dir.resolve("users"), USERS.stream().map(user -> user + "=" + PASSWORD).toList());
         Files.write(dir.resolve("subjects"), USERS.stream().map(user -> user + "=CN=" + user).toList());
@@ -60,6 +63,7 @@ record Secured(int port, int certificatePort, Path dir) {
         Path login = Files.writeString(dir.resolve("login.config"), """
                 password {
                     %1$s.PropertiesLoginModule required
+                    reload=true
                     org.apache.activemq.jaas.properties.user=users
                     org.apache.activemq.jaas.properties.%2$s=roles;
                 };

@@ -45,11 +45,19 @@
         <permission type="consume" roles="subscriber,worker"/>
         <permission type="createNonDurableQueue" roles="subscriber"/>
       </security-setting>
+      <security-setting match="own.#">
+        <permission type="send" roles="admin,owner"/>
+        <permission type="consume" roles="admin,owner"/>
+        <permission type="browse" roles="owner"/>
+        <permission type="createAddress" roles="admin,owner"/>
+        <permission type="createDurableQueue" roles="admin,owner"/>
+        <permission type="createNonDurableQueue" roles="owner"/>
+      </security-setting>
       <security-setting match="uuid.#">
-        <permission type="send" roles="worker"/>
-        <permission type="consume" roles="asker"/>
-        <permission type="createAddress" roles="asker"/>
-        <permission type="createNonDurableQueue" roles="asker"/>
+        <permission type="send" roles="admin,worker"/>
+        <permission type="consume" roles="asker,owner"/>
+        <permission type="createAddress" roles="asker,owner"/>
+        <permission type="createNonDurableQueue" roles="asker,owner"/>
       </security-setting>
     </security-settings>
     <addresses>
