@@ -265,7 +265,7 @@ func (k *connection) warnOfDelayedGroup(m *RawMessage, h hold, to Destination) {
 	}
 }
 
-// warnOnce logs a warning about a message, unless the connection has already logged the same text.
+// warnOnce logs a warning about a destination, unless the connection has already logged the same text.
 func (k *connection) warnOnce(to Destination, text string) {
 	if _, warned := k.warned.Load(text); warned { // unlike LoadOrStore, this does not allocate
 		return

@@ -63,7 +63,8 @@ func TestClientSharesSubscription(t *testing.T) {
 		require.Empty(t, g.consume(from, nil, nil))
 		g.publish("news", "1")
 		require.Equal(t, "1", g.handled.String())
-		require.Empty(t, g.logs.String())
+		require.Contains(t, g.logs.String(), sharingWarning)
+		require.Equal(t, 1, strings.Count(g.logs.String(), "\n"), "no other line")
 		from.Selector = "n = 1"
 		require.ErrorContains(t, <-g.consume(from, nil, nil), "another topic or selector")
 	})
