@@ -123,7 +123,7 @@ ask: interop-java
 	@$(try) interop.Ask amqp://127.0.0.1:5672 prices apples
 
 interop-java:
-	mvn -q -f internal/interop/java/pom.xml compile
+	internal/interop/java/build.sh
 
 # -v prints the table of results. The tests report missing programs.
 interop:

@@ -135,6 +135,36 @@ func TestClientWarnsOnceOfFault(t *testing.T) {
 	})
 }
 
+// An older Proton-J takes these values, so the Client sends them, even with a delay.
+func TestClientWarnsOfDeepValue(t *testing.T) {
+	lists := func(depth int) (v any) {
+		for range depth {
+			v = []any{v}
+		}
+		return v
+	}
+	inBody := func(depth int) *amqpjms.Message { return &amqpjms.Message{Body: must(amqpjms.ObjectBody(lists(depth)))} }
+	type row struct {
+		product  string
+		m        *amqpjms.Message
+		warnings int
+	}
+	withRigs(t, map[string]row{
+		"body 32 deep at Classic":       {namedClassic, inBody(32), 0},
+		"body 33 deep at Classic":       {namedClassic, inBody(33), 1},
+		"annotation 31 deep at Artemis": {namedArtemis, withAnnotation("x-deep", lists(31)), 0},
+		"annotation 32 deep at Artemis": {namedArtemis, withAnnotation("x-deep", lists(32)), 1},
+	}, func(t *testing.T, g *rig, row row) {
+		g.broker.Product, g.options.AssumeScheduler = row.product, true
+		g.dial()
+		p := toQueue("q")
+		p.DeliveryDelay = time.Minute
+		must(g.Send(t.Context(), p, row.m))
+		require.Equal(t, 1, g.frames("transfer", ""))
+		require.Equal(t, row.warnings, strings.Count(g.logs.String(), "send the value as text or bytes"), g.logs.String())
+	})
+}
+
 func TestClientRefusesUnreadMessageOnlyUntilItIsDue(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.broker.Product, g.options.AssumeScheduler = namedClassic, true

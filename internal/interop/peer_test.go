@@ -34,10 +34,8 @@ func buildJava() error {
 			return fmt.Errorf("the live tests need a Java development kit, 17 or later, and Maven: install openjdk-17-jdk-headless and maven (%w)", err)
 		}
 	}
-	mvn := exec.Command("mvn", "--batch-mode", "--quiet", "compile")
-	mvn.Dir = "java"
-	if out, err := mvn.CombinedOutput(); err != nil {
-		return fmt.Errorf("mvn compile: %w\n%s", err, out)
+	if out, err := exec.Command("java/build.sh").CombinedOutput(); err != nil {
+		return fmt.Errorf("java/build.sh: %w\n%s", err, out)
 	}
 	if out, err := exec.Command("java/old/build.sh", oldReleases()...).CombinedOutput(); err != nil {
 		return fmt.Errorf("java/old/build.sh: %w\n%s", err, out)
