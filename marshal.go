@@ -393,6 +393,9 @@ func (v View) LogValue() slog.Value {
 //
 // The value can be a string, bool, integer, float, uuid or time.Time, or a [Value] of one. The error, a
 // *[ValueError], is for other types, nil, invalid UTF-8, NaN, infinities and integers above 2^63-1.
+//
+// A time becomes milliseconds since 1970, and a uuid a string. Artemis, Classic and Broker-J do not match those
+// with a property of AMQP's types timestamp and uuid, so the sender must write a long or a string.
 func SelectorLiteral(value any) (string, error) {
 	const what = "selector literal"
 	v := ValueOf(what, value)
