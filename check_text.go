@@ -141,7 +141,7 @@ func (c *checker) modifiedUTF8(b Body) {
 	data, asClassic := joined(b.Data), Body{ContentType: b.ContentType, Data: b.Data}
 	if character := modifiedCharacter(data); character != "" && utf8.Valid(data) && asClassic.isUTF8Data() {
 		// classic-text: json, text-data-body
-		report(character, " in data with a text's content type becomes invalid UTF-8, and Qpid JMS loses a TextMessage")
+		report(character, " in data with a text content type becomes invalid UTF-8, and Qpid JMS loses a TextMessage")
 	}
 }
 

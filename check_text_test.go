@@ -62,7 +62,7 @@ func TestCheckTakesAnyBytesInBinary(t *testing.T) {
 
 // TestProtocols/classic/emoji… in internal/interop shows these cases on the broker.
 func TestCheckReportsWhatClassicsTransformerBreaks(t *testing.T) {
-	const inData = " in data with a text's content type becomes invalid UTF-8, and Qpid JMS loses a TextMessage"
+	const inData = " in data with a text content type becomes invalid UTF-8, and Qpid JMS loses a TextMessage"
 	data := func(contentType, text string) Body {
 		return Body{ContentType: contentType, Data: [][]byte{[]byte(text)}}
 	}

@@ -24,7 +24,7 @@ type Consumer struct {
 
 	Subscription string // name of a durable or shared subscription
 	Durable      bool   // the subscription outlives the consumer
-	Shared       bool   // several consumers share the subscription; processes do only without a client id
+	Shared       bool   // several consumers share the subscription; see [ClientOptions.ClientID]
 	ClientID     string // the connection's container-id; see [Consumer.Open]
 	Selector     string // "" for none; Link returns the errors of ParseSelector
 	NoLocal      bool   // excludes messages sent on the same connection
