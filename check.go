@@ -726,8 +726,9 @@ func (c *checker) body() {
 		// service-bus: receive-jms-header-defaults-message-producer, receive-lib-map, receive-lib-stream
 		c.each(in, "not data: the Java SDK's getBody throws, the Go SDK's Body is nil", func(p *Peer) bool { return p.TextAsData })
 	}
-	c.modifiedUTF8(b)
-	if b.Kind() == StreamMessage {
+	kind := b.Kind()
+	c.modifiedUTF8(b, kind)
+	if kind == StreamMessage {
 		c.stream()
 	}
 	c.kind(b)

@@ -256,7 +256,7 @@ func (c *checker) faults() {
 }
 
 // holds reports whether anything inside a value passes a test, up to wire.MaxDepth. The value itself is inside
-// depth others. It skips the elements of arrays of numbers, and what is malformed.
+// depth others. It skips what is malformed, and the elements of an array unless they can hold others.
 func (v RawValue) holds(depth int, test func(item RawValue, depth int, isKey bool) bool) bool {
 	depth++
 	if depth > wire.MaxDepth {
@@ -278,7 +278,7 @@ func (v RawValue) holds(depth int, test func(item RawValue, depth int, isKey boo
 		}
 	case wire.Array:
 		_, constructor, n := r.Array()
-		for ; n > 0 && r.Err() == nil && (nestingTypes | 1<<wire.String).has(wire.ElementType(constructor)); n-- {
+		for ; n > 0 && r.Err() == nil && nestingTypes.has(wire.ElementType(constructor)); n-- {
 			if element := r.Element(constructor); passes(element.Remaining(), false) {
 				return true
 			}

@@ -127,13 +127,16 @@ func arrayHasInvalidString(b []byte, depth int) bool {
 }
 
 // modifiedUTF8 reports the texts of a body that Classic's jms transformer delivers in Java's modified UTF-8.
-func (c *checker) modifiedUTF8(b Body) {
+func (c *checker) modifiedUTF8(b Body, kind MessageKind) {
+	if !slices.ContainsFunc(c.peers, func(p Peer) bool { return p.splitsCharacters() }) {
+		return
+	}
 	report := func(character, effect string) {
 		if character != "" {
-			c.defect("body", productActiveMQ, "with the jms transformer, "+character+effect)
+			c.each("body", "with the jms transformer, "+character+effect, (*Peer).splitsCharacters)
 		}
 	}
-	if b.Kind() == MapMessage {
+	if kind == MapMessage {
 		// live: MapMessage of a character above U+FFFF: Go to JMS
 		report(c.m.modifiedInMap(), " in a map becomes invalid UTF-8, and Qpid JMS loses the message")
 	}

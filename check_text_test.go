@@ -105,3 +105,11 @@ func TestCheckReportsWhatClassicsTransformerBreaks(t *testing.T) {
 		})
 	}
 }
+
+func TestCheckOfAnEmojiAllocsNoMoreForOtherPeers(t *testing.T) {
+	allocs := func(text string) float64 {
+		msg := must((&amqp.Message{Data: [][]byte{[]byte(text)}, Properties: &amqp.MessageProperties{ContentType: Some("application/json").pointer()}}).MarshalBinary())
+		return testing.AllocsPerRun(20, func() { Check(msg, Artemis()) })
+	}
+	require.Equal(t, allocs(`"abcd"`), allocs(`"😀"`))
+}

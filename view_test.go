@@ -485,8 +485,6 @@ func TestAnswer(t *testing.T) {
 	require.Zero(t, a)
 }
 
-// Reading decoded messages never panics, nor does Check for any bytes.
-// No method takes a malformed body for an empty one.
 func TestViewRestoresSplitCharacters(t *testing.T) {
 	const split = "\xed\xa0\xbd\xed\xb8\x80" // U+1F600, as in testdata/classic-text
 	in := func(contentType string, sections ...string) Body {
@@ -559,6 +557,8 @@ func viewsOfBody(t *testing.T, p Peer, b Body) []View {
 	return []View{Consumer{Peer: p}.View(m, time.Time{}), Consumer{Peer: p}.ViewRaw(raw, time.Time{})}
 }
 
+// Reading decoded messages never panics, nor does Check for any bytes.
+// No method takes a malformed body for an empty one.
 func TestViewMalformedBody(t *testing.T) {
 	for _, body := range []string{`00 53 75 a0 05 01`, `00 53 76 40`, `00 53 77 a1 02 "a"`, `00 53 77 40 00 53 77 40`} {
 		var m RawMessage

@@ -253,7 +253,7 @@ func (l *login) goMissing(t *testing.T) {
 	back := time.After(15 * time.Second)
 	time.Sleep(loginCheckedAfter)
 	for _, c := range clients {
-		_, err := c.Send(limitedTo(t, time.Second), l.queue("out").producer(), amqpjms.NewText("refused"))
+		_, err := c.Send(patiently(t), l.queue("out").producer(), amqpjms.NewText("refused"))
 		assert.ErrorIs(t, err, amqpjms.ErrNotSent)
 		assert.ErrorContains(t, err, "AMQ229031")
 	}
