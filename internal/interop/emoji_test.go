@@ -3,13 +3,16 @@
 package interop
 
 import (
+	"context"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/golden"
+	"github.com/amqpjms/amqpjms/internal/recipes"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -164,6 +167,7 @@ func (s protocolSite) emojiThroughTransformer(t *testing.T, c service) {
 			assertSplitButWhole(t, v, row.want)
 		})
 	}
+	t.Run("bridges", func(t *testing.T) { s.bridgeEmoji(t, c) })
 	t.Run("BytesBody", func(t *testing.T) {
 		for _, sent := range []string{emojiText, splitText} {
 			v := pass(t, q.producer(), &amqpjms.Message{Body: amqpjms.BytesBody([]byte(sent))})
@@ -193,6 +197,31 @@ func (s protocolSite) emojiThroughTransformer(t *testing.T, c service) {
 		assert.Error(t, err)
 		assert.ErrorIs(t, c.Resend(patiently(t), q.destination, stored, &amqpjms.ResendOptions{DeliveryDelay: time.Second}), amqpjms.ErrNotSent)
 	})
+}
+
+// bridgeEmoji runs the recipe Bridge between the transformer and Artemis, with a message, a request and a reply in each direction.
+func (s protocolSite) bridgeEmoji(t *testing.T, atClassic service) {
+	b := artemis()
+	atArtemis := b.dial(t, b.start(t)).service(t)
+	for _, ends := range [][2]service{{atClassic, atArtemis}, {atArtemis, atClassic}} {
+		near, far, q := ends[0], ends[1], s.ownQueue(t)
+		var bridging sync.WaitGroup
+		t.Cleanup(bridging.Wait)
+		bridging.Go(func() {
+			assert.NoError(t, recipes.Bridge(t.Context(), near.Client, far.Client, q.destination, amqpjms.Queue.Named("dead")))
+		})
+		m := &amqpjms.Message{Body: jsonAsData(emojiJSON)}
+		in := far.start(t, q.consumer(), amqpjms.ConsumeOptions{}, func(ctx context.Context, v amqpjms.View) error {
+			if replyTo, _ := v.ReplyTo(); replyTo.IsZero() {
+				return nil
+			}
+			return far.Reply(ctx, v, m)
+		})
+		near.send(t, q.producer(), m)
+		in.expect(t, emojiJSON)
+		assert.Equal(t, emojiJSON, requestText(t, near, q, m))
+		in.expect(t, emojiJSON)
+	}
 }
 
 // assertSplitButWhole checks that Text and Payload restore a text that Qpid JMS could not read.

@@ -3,6 +3,7 @@
 package recipes
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 )
 
@@ -123,8 +125,11 @@ func Bridge(ctx context.Context, from, to *amqpjms.Client, queue, dead amqpjms.D
 		if err := awaitDue(ctx, v); err != nil {
 			return err
 		}
+		v, err := repaired(from, queue, v)
+		if err != nil {
+			return amqpjms.Permanent(err)
+		}
 		if from.Peer().Product == amqpjms.ServiceBus().Product {
-			var err error
 			v, err = persistent(from, queue, v)
 			if err != nil {
 				return amqpjms.Permanent(err)
@@ -145,6 +150,10 @@ func Bridge(ctx context.Context, from, to *amqpjms.Client, queue, dead amqpjms.D
 		}
 		if err != nil {
 			return amqpjms.Permanent(err) // the responder may have acted, so do not ask again
+		}
+		answer, err = repaired(to, queue, answer)
+		if err != nil {
+			return amqpjms.Permanent(err)
 		}
 		_, reply, err := derive(answer, queue)
 		if err != nil {
@@ -169,6 +178,29 @@ func awaitDue(ctx context.Context, v amqpjms.View) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// repaired returns a message that the Client from has received from a queue, with the emoji that ActiveMQ Classic's jms
+// transformer has broken in its data. Such a message loses its footer. Any other message is returned as it is.
+func repaired(from *amqpjms.Client, queue amqpjms.Destination, v amqpjms.View) (amqpjms.View, error) {
+	restored, err := v.Text()
+	if err != nil {
+		return v, nil // not a text, or beyond repair
+	}
+	body, _ := v.Body() // as it has arrived, or empty if it is malformed
+	if _, err := body.Text(); err == nil || len(body.Data) == 0 {
+		return v, nil
+	}
+	var raw amqpjms.RawMessage
+	if err := raw.Parse(v.Encoded()); err != nil {
+		return amqpjms.View{}, err
+	}
+	beforeBody := bytes.TrimSuffix(v.Encoded(), raw.Body)
+	data, err := amqp.NewMessage([]byte(restored.Or(""))).MarshalBinary()
+	if err == nil {
+		err = raw.Parse(slices.Concat(beforeBody, data))
+	}
+	return amqpjms.Consumer{Peer: from.Peer(), Destination: queue}.ViewRaw(&raw, time.Now()), err
 }
 
 // ForClassic returns a message that the Client from has received from a queue, without the annotations of RabbitMQ and

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -201,6 +202,38 @@ func TestBridgeKeepsWhatItsSourceStores(t *testing.T) {
 			})
 		})
 	}
+}
+
+// splitJSON returns JSON with an emoji as Classic's jms transformer delivers it; see testdata/classic-text.
+func splitJSON() *amqp.Message {
+	contentType := "application/json"
+	return &amqp.Message{
+		Header:                &amqp.MessageHeader{Priority: 7},
+		Properties:            &amqp.MessageProperties{MessageID: "ID:1", ContentType: &contentType},
+		ApplicationProperties: map[string]any{"color": "red"},
+		Data:                  [][]byte{[]byte("\"\xed\xa0\xbd\xed\xb8\x80\"")},
+	}
+}
+
+func TestBridgeFromClassicRepairsEmoji(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		near, far := newSiteOf(t, amqpjms.ActiveMQ()), newSite(t)
+		near.sendBare(t, "orders", splitJSON())
+		near.send(t, "orders", "😀", 0)
+		go func() {
+			assert.NoError(t, Bridge(t.Context(), near.Client, far.Client, queue("orders"), queue("dead")))
+		}()
+		require.ElementsMatch(t, []string{`"😀"`, "😀"}, far.texts(t, "orders"))
+
+		copies := far.broker.Messages(queue("orders"))
+		copied := copies[slices.IndexFunc(copies, func(v amqpjms.View) bool { return text(v.Property("color")) == "red" })]
+		id, _ := copied.MessageID()
+		contentType, _ := copied.ContentType()
+		assert.Equal(t, "ID:1", id.String())
+		assert.Equal(t, amqpjms.Some("application/json"), contentType)
+		assert.Equal(t, 7, copied.Priority())
+		assert.Equal(t, amqpjms.NonPersistent, copied.DeliveryMode())
+	})
 }
 
 // earlySite returns a Client of a broker whose clock is ahead. That broker delivers each message at once, whatever its delay.
