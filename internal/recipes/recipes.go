@@ -200,7 +200,9 @@ func repaired(from *amqpjms.Client, queue amqpjms.Destination, v amqpjms.View) (
 	if err == nil {
 		err = raw.Parse(slices.Concat(beforeBody, data))
 	}
-	return amqpjms.Consumer{Peer: from.Peer(), Destination: queue}.ViewRaw(&raw, time.Now()), err
+	expiration, _ := v.Expiration() // as in changed, which a program that copies this function may not have
+	ttlStart := time.UnixMilli(expiration - int64(raw.Header.TTL.Or(0)))
+	return amqpjms.Consumer{Peer: from.Peer(), Destination: queue, NodeDefault: v.DeliveryMode()}.ViewRaw(&raw, ttlStart), err
 }
 
 // ForClassic returns a message that the Client from has received from a queue, without the annotations of RabbitMQ and

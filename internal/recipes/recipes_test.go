@@ -236,6 +236,25 @@ func TestBridgeFromClassicRepairsEmoji(t *testing.T) {
 	})
 }
 
+func TestRepairedKeepsAnExpirationAndModeThatTheMessageDoesNotState(t *testing.T) {
+	m := splitJSON()
+	m.Header = nil
+	encoded, err := m.MarshalBinary()
+	require.NoError(t, err)
+	const onlyTTL = "\x00\x53\x70\xc0\x05\x03\x40\x40\x52\x64" // a header with a ttl of 100 ms, and no durable
+	var raw amqpjms.RawMessage
+	require.NoError(t, raw.Parse(append([]byte(onlyTTL), encoded...)))
+	received := amqpjms.Consumer{Peer: amqpjms.ActiveMQ(), NodeDefault: amqpjms.Persistent}.ViewRaw(&raw, time.UnixMilli(5000))
+
+	v, err := repaired(newSiteOf(t, amqpjms.ActiveMQ()).Client, queue("orders"), received)
+	require.NoError(t, err)
+	assert.Contains(t, string(v.Encoded()), "😀")
+	expiration, err := v.Expiration()
+	require.NoError(t, err)
+	assert.EqualValues(t, 5100, expiration)
+	assert.Equal(t, amqpjms.Persistent, v.DeliveryMode())
+}
+
 // earlySite returns a Client of a broker whose clock is ahead. That broker delivers each message at once, whatever its delay.
 func earlySite(t *testing.T) (*amqpjms.Client, *amqptest.Broker) {
 	broker := &amqptest.Broker{Product: "apache-activemq-artemis"}
