@@ -31,7 +31,7 @@ func javaTarget(class string) string {
 	return filepath.Join("java", "target")
 }
 
-// differsIn returns the known difference of a broker in a feature. Old releases select differently in a few cases.
+// differsIn returns the known difference of a broker in a feature. Old releases differ from the newest in a few cases.
 func (b broker) differsIn(f feature) instead {
 	const selects = ": JMS gets what Selector matches"
 	switch b.name + " " + b.version + ", " + f.name {
@@ -39,6 +39,8 @@ func (b broker) differsIn(f feature) instead {
 		return instead{}
 	case "ART 2.21.0, selector, null-equals" + selects, "ART 2.21.0, selector, and-or-of-unknown" + selects:
 		return known[f.name]["BJ"]
+	case "AMQ 5.17.6, JSON as data, with a character above U+FFFF: Go to JMS":
+		return instead{} // unlike the newest, it does not encode a text for OpenWire when it receives it (AmqpReceiver)
 	case "BJ 8.0.6, selector, not-binds-tighter" + selects:
 		return notBindsTighter
 	}
