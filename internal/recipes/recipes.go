@@ -182,6 +182,7 @@ func awaitDue(ctx context.Context, v amqpjms.View) error {
 
 // repaired returns a message that the Client from has received from a queue, with the emoji that ActiveMQ Classic's jms
 // transformer has broken in its data. Such a message loses its footer. Any other message is returned as it is.
+// It shares no code with changed, so that it can be copied alone.
 func repaired(from *amqpjms.Client, queue amqpjms.Destination, v amqpjms.View) (amqpjms.View, error) {
 	restored, err := v.Text()
 	if err != nil {
@@ -200,7 +201,7 @@ func repaired(from *amqpjms.Client, queue amqpjms.Destination, v amqpjms.View) (
 	if err == nil {
 		err = raw.Parse(slices.Concat(beforeBody, data))
 	}
-	expiration, _ := v.Expiration() // as in changed, which a program that copies this function may not have
+	expiration, _ := v.Expiration() // Resend reports a malformed one
 	ttlStart := time.UnixMilli(expiration - int64(raw.Header.TTL.Or(0)))
 	return amqpjms.Consumer{Peer: from.Peer(), Destination: queue, NodeDefault: v.DeliveryMode()}.ViewRaw(&raw, ttlStart), err
 }
