@@ -143,7 +143,9 @@ func TestClientWarnsOfDeepValue(t *testing.T) {
 		}
 		return v
 	}
-	inBody := func(depth int) *amqpjms.Message { return &amqpjms.Message{Body: must(amqpjms.ObjectBody(lists(depth)))} }
+	inBody := func(depth int) *amqpjms.Message {
+		return &amqpjms.Message{Body: must(amqpjms.ObjectBody(lists(depth)))}
+	}
 	type row struct {
 		product  string
 		m        *amqpjms.Message
