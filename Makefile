@@ -126,8 +126,10 @@ interop-java:
 	internal/interop/java/build.sh
 
 # -v prints the table of results. The tests report missing programs.
+live_test = internal/interop/run.sh $(GO) test -tags interop -count=1 -v
+
 interop:
-	$(GO) test -tags interop -count=1 -v -parallel 4 -timeout 50m -skip '^(TestRabbitMQ|TestOld.*|TestWorkers|TestClusterLong.*)$$' ./internal/interop
+	$(live_test) -parallel 4 -timeout 50m -skip '^(TestRabbitMQ|TestOld.*|TestWorkers|TestClusterLong.*)$$' ./internal/interop
 
 OLD ?= classic-5.17.6 artemis-2.21.0 brokerj-8.0.6 rabbitmq-3.13.7 jms-0.61.0
 
@@ -137,17 +139,17 @@ new_tests = RabbitMQ|Stream|Exchange|MemoryAlarm|SessionLimit|DeletedQueue|Partl
 new_subtests = ^(R4|RabbitMQ|quorum|core|OpenWire|uuid-namespace)
 
 interop-old:
-	INTEROP_OLD='$(OLD)' $(GO) test -tags interop -count=1 -v -parallel 4 -timeout 50m -run '$(old_tests)' \
+	INTEROP_OLD='$(OLD)' $(live_test) -parallel 4 -timeout 50m -run '$(old_tests)' \
 		-skip '^Test[^O].*($(new_tests))|^Test[^O]/$(new_subtests)|^Test[^O]//$(new_subtests)' ./internal/interop
 
 interop-rabbitmq:
-	$(GO) test -tags interop -count=1 -v -timeout 25m -run '^TestRabbitMQ$$' ./internal/interop
+	$(live_test) -timeout 25m -run '^TestRabbitMQ$$' ./internal/interop
 
 interop-clusters:
-	$(GO) test -tags interop -count=1 -v -timeout 25m -run '^TestCluster' ./internal/interop
+	$(live_test) -timeout 25m -run '^TestCluster' ./internal/interop
 
 interop-ledger:
-	AMQPJMS_LONG=1 $(GO) test -tags interop -count=1 -v -parallel 1 -timeout 60m -run '^TestLedger(Tx)?$$' ./internal/interop
+	AMQPJMS_LONG=1 $(live_test) -parallel 1 -timeout 60m -run '^TestLedger(Tx)?$$' ./internal/interop
 
 interop-workers:
-	$(GO) test -tags interop -count=1 -v -timeout 40m -run '^TestWorkers$$' ./internal/interop
+	$(live_test) -timeout 40m -run '^TestWorkers$$' ./internal/interop

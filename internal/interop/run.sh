@@ -1,0 +1,13 @@
+#!/usr/bin/env bash
+# Runs a command of "go test -v", and ends with the first failures, which thousands of lines of passing tests would hide.
+set -u -o pipefail
+log=$(mktemp) || exit
+trap 'rm -f "$log"' EXIT
+"$@" 2>&1 | tee "$log" && exit
+
+first() { grep -aE -m 6 "$1" "$log" | cut -c -200; }
+echo "The first failures, which the output above has in full:"
+first '^\s+(Error Trace|Error|Messages):'
+first '^ +--- FAIL'
+first '^(--- FAIL|panic:)'
+exit 1
