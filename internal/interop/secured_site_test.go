@@ -65,6 +65,8 @@ ssl_options.certfile = %[3]s/server.pem
 ssl_options.keyfile = %[3]s/server.key
 ssl_options.verify = verify_peer
 ssl_options.fail_if_no_peer_cert = false
+# As long as the tests wait for a connection. The default is 5 s.
+ssl_handshake_timeout = 10000
 ssl_cert_login_from = common_name
 auth_mechanisms.1 = PLAIN
 auth_mechanisms.2 = EXTERNAL
