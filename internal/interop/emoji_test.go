@@ -186,11 +186,12 @@ func (s protocolSite) emojiThroughTransformer(t *testing.T, c service) {
 		}
 	})
 	t.Run("property", func(t *testing.T) {
-		m, delayed := emojiInBodyAndProperty(), q.producer()
+		m := emojiInBodyAndProperty()
 		assert.Equal(t, emojiText, propertyIn(pass(t, q.producer(), m)))
 
-		delayed.DeliveryDelay = 2 * time.Second
-		stored := pass(t, delayed, m)
+		// Unlike a delivery time, this delay leads through the scheduler's store however late the message arrives.
+		m.Properties = append(m.Properties, amqpjms.Entry{Name: "AMQ_SCHEDULED_DELAY", Value: int64(1000)})
+		stored := pass(t, q.producer(), m)
 		assert.Equal(t, emojiText, textIn(stored))
 		assert.Equal(t, unreadable, propertyIn(stored))
 		_, _, err := stored.Parts()

@@ -23,6 +23,8 @@ public final class EmbeddedBrokerJ {
         System.setProperty("interop.port", String.valueOf(port));
         // Derby starts even for a broker in memory, and would write derby.log to the working directory.
         System.setProperty("derby.stream.error.method", "java.io.OutputStream.nullOutputStream");
+        // On a busy machine, the first handshake of a new JVM can take longer than the default of 2 s, above all with TLS.
+        System.setProperty("qpid.port.protocol_handshake_timeout", "10000");
         if (data != null) {
             System.setProperty("qpid.work_dir", data);
             System.setProperty("derby.system.home", data);

@@ -6,8 +6,6 @@ public final class SecuredBrokerJ {
 
     public static void main(String[] args) throws Exception {
         Secured secured = Secured.of(args);
-        // On a busy machine, the first TLS handshake of a new JVM can take longer than the default of 2 s.
-        System.setProperty("qpid.port.protocol_handshake_timeout", "10000");
         EmbeddedBrokerJ.run(secured.port(), "broker-j-secured.json", secured.dir().toString());
     }
 }
