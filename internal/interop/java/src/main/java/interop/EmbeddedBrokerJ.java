@@ -19,12 +19,7 @@ public final class EmbeddedBrokerJ {
 
     /** Runs a broker with the configuration in a resource. Its directory for data may be null. */
     static void run(int port, String resource, String data) throws Exception {
-        // For ${...} in the configuration.
-        System.setProperty("interop.port", String.valueOf(port));
-        // Derby starts even for a broker in memory, and would write derby.log to the working directory.
-        System.setProperty("derby.stream.error.method", "java.io.OutputStream.nullOutputStream");
-        // On a busy machine, the first handshake of a new JVM can take longer than the default of 2 s, above all with TLS.
-        System.setProperty("qpid.port.protocol_handshake_timeout", "10000");
+        setProperties(port);
         if (data != null) {
             System.setProperty("qpid.work_dir", data);
             System.setProperty("derby.system.home", data);
@@ -37,5 +32,15 @@ public final class EmbeddedBrokerJ {
 
         UntilClosed.ready(port);
         System.exit(0);
+    }
+
+    /** Sets the system properties that every Broker-J of the tests needs. */
+    static void setProperties(int port) {
+        // For ${...} in the configuration.
+        System.setProperty("interop.port", String.valueOf(port));
+        // Derby starts even for a broker in memory, and would write derby.log to the working directory.
+        System.setProperty("derby.stream.error.method", "java.io.OutputStream.nullOutputStream");
+        // On a busy machine, the first handshake of a new JVM can take longer than the default of 2 s, above all with TLS.
+        System.setProperty("qpid.port.protocol_handshake_timeout", "10000");
     }
 }

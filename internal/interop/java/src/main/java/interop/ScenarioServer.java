@@ -44,11 +44,9 @@ public final class ScenarioServer extends DefaultSystemLauncherListener {
     public static void main(String[] args) throws Exception {
         int port = UntilClosed.port(args);
         HttpServer http = HttpServer.create(new InetSocketAddress("127.0.0.1", port), 0);
-        String amqpPort = Options.of(args, "amqp").get("amqp");
-        ScenarioServer server = new ScenarioServer(Integer.parseInt(amqpPort));
-        // EmbeddedBrokerJ explains these two.
-        System.setProperty("interop.port", amqpPort);
-        System.setProperty("derby.stream.error.method", "java.io.OutputStream.nullOutputStream");
+        int amqpPort = Integer.parseInt(Options.of(args, "amqp").get("amqp"));
+        ScenarioServer server = new ScenarioServer(amqpPort);
+        EmbeddedBrokerJ.setProperties(amqpPort);
         server.launcher.startup(Map.of(
                 "type", "Memory",
                 "initialConfigurationLocation", ScenarioServer.class.getResource("broker-j-scenarios.json").toExternalForm()));
