@@ -1,0 +1,117 @@
+// Examples for a service with a database. "make interop-postgres" runs them on PostgreSQL, with the
+// tables that their comments show.
+
+package amqpjms_test
+
+import (
+	"context"
+	"database/sql"
+	"encoding/json"
+	"errors"
+	"log"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+)
+
+// An outbox relay sends the rows of a table in order, and deletes them up to the first that failed.
+// Run one relay for each table. It can send a row again, even after a clean stop, so receivers must
+// skip duplicates by the property eventId.
+//
+//	CREATE TABLE outbox (
+//	    seq  bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
+//	    id   uuid NOT NULL UNIQUE DEFAULT gen_random_uuid(),
+//	    body text NOT NULL
+//	);
+func ExampleClient_SendAll() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	db, err := sql.Open("postgres", "dbname=shop") // import your driver
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer db.Close()
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(context.Background())
+
+	events := amqpjms.Producer{Destination: amqpjms.Queue.Named("events")}
+	relay := func(ctx context.Context) error {
+		rows, err := db.QueryContext(ctx, "SELECT id, body FROM outbox ORDER BY seq LIMIT 1000")
+		if err != nil {
+			return err
+		}
+		defer rows.Close()
+		var ids []string
+		var messages []*amqpjms.Message
+		for rows.Next() {
+			var id, body string
+			if err := rows.Scan(&id, &body); err != nil {
+				return err
+			}
+			m := amqpjms.NewText(body)
+			m.Properties = []amqpjms.Entry{{Name: "eventId", Value: id}} // lets a receiver recognize a duplicate
+			ids, messages = append(ids, id), append(messages, m)
+		}
+		sending, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		results, sendErr := client.SendAll(sending, events, messages)
+		for i := 0; i < len(results) && results[i].Err == nil && err == nil; i++ {
+			_, err = db.ExecContext(ctx, "DELETE FROM outbox WHERE id = $1", ids[i])
+		}
+		return errors.Join(rows.Err(), sendErr, err)
+	}
+	for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+		if err := relay(ctx); err != nil {
+			log.Print(err)
+		}
+	}
+}
+
+// A sink stores each batch in one database transaction. A message that is not a sale becomes a dead
+// letter, and the rest of its batch is stored.
+//
+//	CREATE TABLE sales (id bigint PRIMARY KEY, cents bigint NOT NULL CHECK (cents >= 0));
+func ExampleClient_ConsumeBatches() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	db, err := sql.Open("postgres", "dbname=shop") // import your driver
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer db.Close()
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(context.Background())
+
+	sales := amqpjms.Consumer{Destination: amqpjms.Queue.Named("sales")}
+	options := &amqpjms.ConsumeOptions{Batch: 500, DeadLetter: amqpjms.Queue.Named("sales.dead")}
+	err = client.ConsumeBatches(ctx, sales, options, func(ctx context.Context, batch []amqpjms.View) error {
+		tx, err := db.BeginTx(ctx, nil)
+		if err != nil {
+			return err
+		}
+		defer tx.Rollback()
+		for _, v := range batch {
+			var sale struct{ ID, Cents int64 }
+			if body, err := v.Payload(); err != nil || json.Unmarshal(body, &sale) != nil || sale.ID == 0 {
+				return amqpjms.Permanent(errors.New("want a sale with an id, as JSON"))
+			}
+			const insert = "INSERT INTO sales (id, cents) VALUES ($1, $2) ON CONFLICT (id) DO NOTHING"
+			if _, err := tx.ExecContext(ctx, insert, sale.ID, sale.Cents); err != nil {
+				return err
+			}
+		}
+		return tx.Commit()
+	})
+	if err != nil {
+		log.Print(err)
+	}
+}

@@ -1,0 +1,82 @@
+// An example for a service that passes trace context to and from Java.
+
+package amqpjms_test
+
+import (
+	"fmt"
+	"log"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+)
+
+// A carrier keeps trace context in the properties of a message. It implements OpenTelemetry's
+// propagation.TextMapCarrier.
+type carrier struct{ m *amqpjms.Message }
+
+// JMS allows no hyphen in the name of a property. OpenTelemetry's JMS instrumentation for Java
+// writes this instead.
+const dash = "__dash__"
+
+func (c carrier) Get(key string) string {
+	name := strings.ReplaceAll(key, "-", dash)
+	for _, p := range c.m.Properties {
+		if p.Name == name {
+			text, _ := amqpjms.ValueOf(name, p.Value).Text() // unreadable context starts a new trace
+			return text.Or("")
+		}
+	}
+	return ""
+}
+
+func (c carrier) Set(key, value string) {
+	name := strings.ReplaceAll(key, "-", dash)
+	if amqpjms.CheckPropertyName(name) != nil {
+		return // baggage with such a name must not fail the send
+	}
+	others := slices.DeleteFunc(c.m.Properties, func(p amqpjms.Entry) bool { return p.Name == name })
+	c.m.Properties = append(others, amqpjms.Entry{Name: name, Value: value})
+}
+
+func (c carrier) Keys() (keys []string) {
+	for _, p := range c.m.Properties {
+		keys = append(keys, strings.ReplaceAll(p.Name, dash, "-"))
+	}
+	return keys
+}
+
+// Trace context travels in properties, under the names that Java applications use.
+func Example_traceContext() {
+	// The sender calls otel.GetTextMapPropagator().Inject(ctx, carrier{m}), which calls Set.
+	m := amqpjms.NewText("hello")
+	carrier{m}.Set("traceparent", "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01")
+	carrier{m}.Set("x-b3-sampled", "1")
+	carrier{m}.Set("uberctx-user.id", "7") // left out
+	encoded, err := amqpjms.Editor{}.Append(nil, amqpjms.Stamp{}, m)
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	var raw amqpjms.RawMessage
+	if err := raw.Parse(encoded); err != nil {
+		log.Fatal(err)
+	}
+	v := amqpjms.Consumer{}.ViewRaw(&raw, time.Now())
+
+	// The receiver calls Extract(ctx, c), which calls Keys and Get.
+	_, received, err := v.Parts()
+	if err != nil {
+		log.Fatal(err)
+	}
+	c := carrier{&received}
+	for _, key := range c.Keys() {
+		fmt.Println(key, c.Get(key))
+	}
+	fmt.Println("Java finds it:", v.Property("x__dash__b3__dash__sampled").Exists())
+	// Output:
+	// traceparent 00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01
+	// x-b3-sampled 1
+	// Java finds it: true
+}
