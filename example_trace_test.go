@@ -3,6 +3,7 @@
 package amqpjms_test
 
 import (
+	"cmp"
 	"fmt"
 	"log"
 	"slices"
@@ -20,7 +21,27 @@ type carrier struct{ m *amqpjms.Message }
 // writes this instead.
 const dash = "__dash__"
 
-func (c carrier) Get(key string) string {
+// inJava returns a key as Java spells it. Go writes B3's keys in lower case. The carrier cannot simply
+// ignore case, as "baggage" would then replace an application's property "Baggage".
+func inJava(key string) string {
+	for _, java := range [...]string{"X-B3-TraceId", "X-B3-SpanId", "X-B3-Sampled", "X-B3-Flags"} {
+		if strings.EqualFold(key, java) {
+			return java
+		}
+	}
+	return key
+}
+
+// Get prefers Java's spelling, since a Java service that passes properties on updates only that one.
+func (c carrier) Get(key string) string { return cmp.Or(c.get(inJava(key)), c.get(key)) }
+
+// Set writes both spellings, since other Go services may read only their own.
+func (c carrier) Set(key, value string) {
+	c.set(key, value)
+	c.set(inJava(key), value)
+}
+
+func (c carrier) get(key string) string {
 	name := strings.ReplaceAll(key, "-", dash)
 	for _, p := range c.m.Properties {
 		if p.Name == name {
@@ -31,7 +52,7 @@ func (c carrier) Get(key string) string {
 	return ""
 }
 
-func (c carrier) Set(key, value string) {
+func (c carrier) set(key, value string) {
 	name := strings.ReplaceAll(key, "-", dash)
 	if amqpjms.CheckPropertyName(name) != nil {
 		return // baggage with such a name must not fail the send
@@ -74,9 +95,10 @@ func Example_traceContext() {
 	for _, key := range c.Keys() {
 		fmt.Println(key, c.Get(key))
 	}
-	fmt.Println("Java finds it:", v.Property("x__dash__b3__dash__sampled").Exists())
+	fmt.Println("Java finds it:", v.Property("X__dash__B3__dash__Sampled").Exists())
 	// Output:
 	// traceparent 00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01
 	// x-b3-sampled 1
+	// X-B3-Sampled 1
 	// Java finds it: true
 }
