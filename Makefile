@@ -13,7 +13,7 @@ RELEASES ?= 83d826b ee7da71 ee72c4b 49eb290 1826dde 1047622
 # -race needs a supported platform, cgo and a C compiler.
 race = $(shell $(GO) list -race unsafe >/dev/null 2>&1 && set -- $$($(GO) env CC) && command -v "$$1" >/dev/null && echo -race)
 
-.PHONY: demo test test-store bench-store race test-long simulate staticcheck compatible compare format vet build unit fuzz lint bench bench-peers bench-client jvm broker ask interop-java interop interop-old interop-rabbitmq interop-clusters interop-ledger interop-workers
+.PHONY: demo test test-store bench-store race test-long simulate staticcheck compatible compare format vet build unit fuzz lint bench bench-peers bench-client jvm broker ask interop-java interop interop-postgres interop-old interop-rabbitmq interop-clusters interop-ledger interop-workers
 
 demo:
 	@$(GO) run ./internal/cmd/jmswire demo
@@ -129,7 +129,10 @@ interop-java:
 live_test = internal/interop/run.sh $(GO) test -tags interop -count=1 -v
 
 interop:
-	$(live_test) -parallel 4 -timeout 50m -skip '^(TestRabbitMQ|TestOld.*|TestWorkers|TestClusterLong.*)$$' ./internal/interop
+	$(live_test) -parallel 4 -timeout 50m -skip '^(TestRabbitMQ|TestOld.*|TestWorkers|TestClusterLong.*|TestPostgres)$$' ./internal/interop
+
+interop-postgres:
+	$(live_test) -timeout 15m -run '^TestPostgres$$' ./internal/interop
 
 OLD ?= classic-5.17.6 artemis-2.21.0 brokerj-8.0.6 rabbitmq-3.13.7 jms-0.61.0
 

@@ -11,6 +11,7 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
@@ -29,7 +30,7 @@ import (
 func ExampleClient_SendAll() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	db, err := sql.Open("postgres", "dbname=shop") // import your driver
+	db, err := sql.Open("postgres", "dbname=shop") // import your driver; with pgx, its name is "pgx"
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -73,14 +74,14 @@ func ExampleClient_SendAll() {
 	}
 }
 
-// A sink stores each batch in one database transaction. A message that is not a sale becomes a dead
-// letter, and the rest of its batch is stored.
+// A sink stores each batch in one database transaction. A message that is not a sale, or that the
+// database refuses, becomes a dead letter, and the rest of its batch is stored.
 //
 //	CREATE TABLE sales (id bigint PRIMARY KEY, cents bigint NOT NULL CHECK (cents >= 0));
 func ExampleClient_ConsumeBatches() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	db, err := sql.Open("postgres", "dbname=shop") // import your driver
+	db, err := sql.Open("postgres", "dbname=shop") // import your driver; with pgx, its name is "pgx"
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -106,12 +107,22 @@ func ExampleClient_ConsumeBatches() {
 			}
 			const insert = "INSERT INTO sales (id, cents) VALUES ($1, $2) ON CONFLICT (id) DO NOTHING"
 			if _, err := tx.ExecContext(ctx, insert, sale.ID, sale.Cents); err != nil {
-				return err
+				return giveUpIfBadRow(err)
 			}
 		}
-		return tx.Commit()
+		return giveUpIfBadRow(tx.Commit())
 	})
 	if err != nil {
 		log.Print(err)
 	}
+}
+
+// giveUpIfBadRow makes an error permanent if PostgreSQL refuses the row itself. Use it only with a
+// DeadLetter: a fault of the table, such as a missing partition, gives good rows the same codes.
+func giveUpIfBadRow(err error) error {
+	var pg interface{ SQLState() string } // the errors of pgx and lib/pq
+	if errors.As(err, &pg) && (strings.HasPrefix(pg.SQLState(), "22") || strings.HasPrefix(pg.SQLState(), "23")) {
+		return amqpjms.Permanent(err) // a bad value, or a violated constraint
+	}
+	return err
 }
