@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"mime"
 	"slices"
 	"strings"
 	"testing"
@@ -1006,5 +1007,20 @@ func TestCharIsWrittenAsReceived(t *testing.T) {
 	for _, other := range []string{"74 00000000", "73 0000", "73 00000041 40", ""} {
 		_, err := StreamBody([]any{RawValue(unhexed(t, other))})
 		require.ErrorIs(t, err, errBodyType, other)
+	}
+}
+
+func TestNeedsNoParsingAgreesWithMIME(t *testing.T) {
+	for _, pattern := range []string{"?", "?/b", "a/?", "a?b", "a/b?", "a/b?c"} {
+		for c := range 256 {
+			s := strings.Replace(pattern, "?", string([]byte{byte(c)}), 1)
+			if needsNoParsing(s) {
+				media, params, err := mime.ParseMediaType(s)
+				require.NoError(t, err, "%q", s)
+				require.Equal(t, s, media)
+				require.Contains(t, media, "/")
+				require.Empty(t, params, "%q", s)
+			}
+		}
 	}
 }

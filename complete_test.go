@@ -4,7 +4,9 @@ import (
 	"errors"
 	"maps"
 	"math"
+	"runtime"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -378,5 +380,28 @@ func TestCompleteTakesZeroTimeForUnset(t *testing.T) {
 		require.NoError(t, err, "%+v", p)
 		assert.Equal(t, want, got, "%+v", p)
 		assert.Equal(t, wantStamp, s, "%+v", p)
+	}
+}
+
+func TestCompleteWithADelayDoesNotCopyTheBody(t *testing.T) {
+	const size, calls = 1 << 20, 10
+	p := Producer{Peer: ActiveMQ(), DeliveryDelay: time.Minute}
+	for _, value := range []any{strings.Repeat("a", size), make([]byte, size)} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		for range calls {
+			must(p.Complete(&amqp.Message{Value: value}, time.Now()))
+		}
+		runtime.ReadMemStats(&after)
+		assert.Less(t, (after.TotalAlloc-before.TotalAlloc)/calls, uint64(size/2), "%T", value)
+	}
+}
+
+// Classic would ignore the delay of such a message, and checkHeld does not see its text.
+func TestCompleteRefusesAnInvalidTextOfAnyKind(t *testing.T) {
+	p := Producer{Peer: ActiveMQ(), DeliveryDelay: time.Minute}
+	for _, kind := range []any{nil, int8(TextMessage), int8(ObjectMessage), int8(PlainMessage)} {
+		_, err := p.Complete(&amqp.Message{Value: "a\xff", Annotations: amqp.Annotations{AnnotationMessageKind: kind}}, time.Now())
+		assert.ErrorContains(t, err, "not valid UTF-8", "kind %v", kind)
 	}
 }

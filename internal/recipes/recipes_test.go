@@ -255,6 +255,14 @@ func TestRepairedKeepsAnExpirationAndModeThatTheMessageDoesNotState(t *testing.T
 	assert.Equal(t, amqpjms.Persistent, v.DeliveryMode())
 }
 
+func TestRepairedCopiesNoTextFromAnotherBroker(t *testing.T) {
+	client := newSite(t).Client
+	v, err := amqpjmstest.View(amqpjms.NewText("3 apples"))
+	require.NoError(t, err)
+	assert.Zero(t, testing.AllocsPerRun(100, func() { _, err = repaired(client, queue("orders"), v) }))
+	assert.NoError(t, err)
+}
+
 // earlySite returns a Client of a broker whose clock is ahead. That broker delivers each message at once, whatever its delay.
 func earlySite(t *testing.T) (*amqpjms.Client, *amqptest.Broker) {
 	broker := &amqptest.Broker{Product: "apache-activemq-artemis"}

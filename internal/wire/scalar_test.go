@@ -43,3 +43,15 @@ func TestScalar(t *testing.T) {
 		}
 	}
 }
+
+func TestTextOf(t *testing.T) {
+	for value, want := range map[string][]byte{
+		"\xa1\x02ab": []byte("ab"), "\xb1\x00\x00\x00\x02ab": []byte("ab"), // strings
+		"\xa3\x02ab": []byte("ab"), "\xb3\x00\x00\x00\x02ab": []byte("ab"), // symbols
+		"\xa1\x00": {}, "\xa1\x01\xff": {0xff},
+		"\xa0\x02ab": nil, "\x40": nil, "\xb1\x00": nil, // a binary, a null, and a cut string
+	} {
+		r := NewReader([]byte(value))
+		require.Equal(t, want, TextOf(r.Value()), "%x", value)
+	}
+}

@@ -1,0 +1,64 @@
+package amqpjms
+
+import (
+	"bytes"
+	"os"
+	"runtime/debug"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// This proves the list in docs/limits.md. A page in the middle of the data is protected, so a call that reads it panics.
+func TestCallsThatDoNotReadTheBody(t *testing.T) {
+	page := os.Getpagesize()
+	data := [][]byte{bytes.Repeat([]byte("a"), 3*page)}
+	for _, row := range []struct {
+		name                     string
+		peer                     Peer
+		body                     Body
+		payloadReads, checkReads bool
+	}{
+		{"bytes at Classic", ActiveMQ(), BytesBody(data[0]), false, false},
+		{"bytes at Artemis", Artemis(), BytesBody(data[0]), false, false},
+		{"no content type at Classic", ActiveMQ(), Body{Data: data}, false, false},
+		{"protobuf at Classic", ActiveMQ(), Body{ContentType: "application/x-protobuf", Data: data}, false, false},
+		{"JSON as bytes at Classic", ActiveMQ(), Body{Annotation: int8(BytesMessage), ContentType: "application/json", Data: data}, false, true},
+		{"JSON at Classic", ActiveMQ(), Body{ContentType: "application/json", Data: data}, true, true},
+		{"JSON at Artemis", Artemis(), Body{ContentType: "application/json", Data: data}, false, true},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			readable := must(Editor{}.Append(nil, Stamp{}, &Message{Body: row.body}))
+			encoded := must(syscall.Mmap(-1, 0, len(readable), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE))
+			defer syscall.Munmap(encoded)
+			copy(encoded, readable)
+			require.NoError(t, syscall.Mprotect(encoded[page:2*page], syscall.PROT_NONE))
+			reads := func(call func() error) (faulted bool) {
+				debug.SetPanicOnFault(true) // for this subtest's goroutine
+				defer func() { faulted = recover() != nil }()
+				assert.NoError(t, call())
+				return false
+			}
+
+			var raw RawMessage
+			require.False(t, reads(func() error { return raw.Parse(encoded) }), "Parse")
+			v := Consumer{Peer: row.peer}.ViewRaw(&raw, time.Now())
+			assert.Equal(t, row.payloadReads, reads(func() error { return errorOnly(v.Payload()) }), "Payload")
+			assert.Equal(t, row.checkReads, reads(func() error { Check(encoded, row.peer); return nil }), "Check")
+			assert.False(t, reads(func() error { _, _, err := v.Parts(); return err }), "Parts")
+			if must(v.Kind()) == BytesMessage {
+				assert.False(t, reads(func() error { return errorOnly(v.Bytes()) }), "Bytes")
+				assert.False(t, reads(func() error { assert.ErrorIs(t, errorOnly(v.Text()), ErrWrongKind); return nil }), "Text")
+			}
+
+			p, m := Producer{Peer: row.peer, DeliveryDelay: time.Minute}, new(amqp.Message)
+			Editor{}.SetBody(m, must(v.Body()))
+			assert.False(t, reads(func() error { return errorOnly(p.Complete(m, time.Now())) }), "Complete")
+			assert.False(t, reads(func() error { return errorOnly(p.Prepare(m, time.Now())) }), "Prepare")
+		})
+	}
+}

@@ -1,0 +1,33 @@
+package amqpjms
+
+import (
+	"fmt"
+	"testing"
+)
+
+// Parsing a content type can allocate, so the care for Classic's emoji must not parse it once more for a valid body.
+func TestClassicAllocsNoMoreForValidData(t *testing.T) {
+	for _, contentType := range []string{
+		"", "application/octet-stream", "application/json", "application/json; charset=utf-8", "Text/Plain",
+		"application/x-protobuf", "application/x-protobuf; messageType=shop.Order",
+	} {
+		for _, kind := range []any{nil, int8(TextMessage), int8(BytesMessage)} {
+			t.Run(fmt.Sprintf("%s, kind %v", contentType, kind), func(t *testing.T) {
+				body := Body{Annotation: kind, ContentType: contentType, Data: [][]byte{[]byte(`"한"`)}} // with the byte ED
+				v := viewsOfBody(t, ActiveMQ(), body)[0]
+				withoutPeer := testing.AllocsPerRun(20, func() { must(body.Payload()) })
+				allocs(t, withoutPeer, "Payload", func() { must(v.Payload()) })
+				c, kind := checker{peers: []Peer{ActiveMQ()}}, body.Kind()
+				allocs(t, 0, "Check", func() { c.modifiedUTF8(body, kind) })
+			})
+		}
+	}
+}
+
+func TestAppendAllocsNothingForPlainContentTypes(t *testing.T) {
+	buffer := make([]byte, 0, 256)
+	for _, contentType := range []string{"application/json", "application/cloudevents+json", "text/xml", "application/x-protobuf"} {
+		m := &Message{Body: Body{ContentType: contentType, Data: [][]byte{[]byte("{}")}}}
+		allocs(t, 0, contentType, func() { must(Editor{}.Append(buffer, Stamp{}, m)) })
+	}
+}
