@@ -131,23 +131,25 @@ const sharingWarning = "to divide the messages among replicas, consume with a Cl
 
 func TestSharedSubscriptionWithClientIDWarns(t *testing.T) {
 	type row struct {
-		clientID, urlOptions string
-		shared, durable      bool
-		want                 int // for each connection
+		clientID, containerID, urlOptions string
+		shared, durable                   bool
+		want                              int // for each connection
 	}
 	withRigs(t, map[string]row{
 		"shared":                 {clientID: "pod-a", shared: true, want: 1},
 		"shared and durable":     {clientID: "pod-a", shared: true, durable: true, want: 1},
 		"client id in the URL":   {urlOptions: "?jms.clientID=pod-a", shared: true, want: 1},
+		"container id":           {containerID: "pod-a", shared: true, want: 1},
 		"without a client id":    {shared: true, durable: true},
 		"durable but not shared": {clientID: "pod-a", durable: true},
 	}, func(t *testing.T, g *rig, row row) {
-		g.options.ClientID = row.clientID
+		g.options.ClientID, g.options.Conn.ContainerID = row.clientID, row.containerID
 		require.NoError(t, g.dialURL(rigURL+row.urlOptions))
 		from := newsSubscriber()
 		from.Shared, from.Durable = row.shared, row.durable
 		require.Empty(t, g.consume(from, nil, nil))
 		require.Equal(t, row.want, strings.Count(g.logs.String(), sharingWarning))
+		require.Equal(t, row.want, strings.Count(g.logs.String(), "Conn.ContainerID"))
 
 		g.broker.Cut()
 		time.Sleep(time.Minute)

@@ -20,9 +20,9 @@ import (
 // This file shows what becomes of a character above U+FFFF. It proves the section on emoji in docs/java-clients.md.
 
 const (
-	emojiText = "aü€😀z"                                    // characters of one to four bytes
-	emojiJSON = `{"city":"평택","note":"` + emojiText + `"}` // Korean has the byte ED, as a surrogate does
-	splitText = "aü€\xed\xa0\xbd\xed\xb8\x80z"             // emojiText in Java's modified UTF-8
+	emojiText = "aü€😀z" // characters of one to four bytes
+	emojiJSON = `{"note":"` + emojiText + `"}`
+	splitText = "aü€\xed\xa0\xbd\xed\xb8\x80z" // emojiText in Java's modified UTF-8
 )
 
 func jsonAsData(encoded string) amqpjms.Body {
@@ -154,6 +154,7 @@ func (s protocolSite) emojiThroughTransformer(t *testing.T, c service) {
 		want string
 	}{
 		"JSON":           {jsonAsData(emojiJSON), emojiJSON},
+		"beside Korean":  {jsonAsData(`"평😀택"`), `"평😀택"`}, // which has the byte ED, as a surrogate does
 		"JSON of 300 kB": {jsonAsData(large), large},
 		"TextDataBody":   {must(amqpjms.TextDataBody(emojiText)), emojiText},
 	} {
