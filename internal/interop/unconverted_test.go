@@ -1,0 +1,65 @@
+//go:build interop
+
+package interop
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/require"
+)
+
+// This proves unconverted-message in docs/known-limits.md. Each broker is the test's own, as its log and its dead letters fill up.
+func TestUnconvertedMessage(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		broker    broker
+		javaURL   func(*server) string
+		brokerLog string
+	}{
+		{installedActiveMQ(), func(s *server) string { return "openwire://" + s.openWire }, "Error detected while flushing outbound messages"},
+		{artemis(), func(s *server) string { return "core://" + s.hostPort }, "AMQ111005"},
+	} {
+		t.Run(test.broker.name, func(t *testing.T) {
+			const good = 600
+			server := test.broker.own(t)
+			s := &site{client: test.broker.dial(t, server.hostPort), name: "unconverted"}
+			q, java, client := s.node(t, "queue"), startApp(t, test.javaURL(server)), s.service(t)
+			stream := jms([]any{[]byte{1, 2, 3}})
+			bad := java.send(t, q.jms, message{Kind: "stream", Body: &stream})
+			var texts []*amqpjms.Message
+			for range good {
+				texts = append(texts, amqpjms.NewText("good"))
+			}
+			client.sendAll(t, q, texts)
+
+			stuck := client.mailbox(t, q.consumer())
+			server.process.waitFor(t, test.brokerLog, 3*patience)
+			time.Sleep(2 * time.Second) // the fault has no sign but silence
+			require.Empty(t, stuck.views)
+			status := client.Status()
+			require.NoError(t, status.Err)
+			require.Zero(t, status.Consumers[0].Held)
+			stuck.stop()
+
+			if test.broker.product == artemis().product {
+				err := client.Consume(patiently(t), q.consumer(), &amqpjms.ConsumeOptions{UntilEmpty: true}, func(context.Context, amqpjms.View) error {
+					t.Error("a job got past the message")
+					return nil
+				})
+				require.NoError(t, err)
+			}
+
+			// The two steps of the remedy.
+			in := client.start(t, q.consumer(), amqpjms.ConsumeOptions{Held: 1000}, acceptAll)
+			for range good {
+				in.expect(t, "good")
+			}
+			in.stop()
+			require.Equal(t, bad.JMSMessageID, java.receive(t, q.jms).JMSMessageID)
+			client.requireEmpty(t, q)
+		})
+	}
+}
