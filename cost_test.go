@@ -17,6 +17,8 @@ func TestClassicAllocsNoMoreForValidData(t *testing.T) {
 				v := viewsOfBody(t, ActiveMQ(), body)[0]
 				withoutPeer := testing.AllocsPerRun(20, func() { must(body.Payload()) })
 				allocs(t, withoutPeer, "Payload", func() { must(v.Payload()) })
+				withoutPeer = testing.AllocsPerRun(20, func() { _, _ = body.Text() })
+				allocs(t, withoutPeer, "Text, which fails for bytes", func() { _, _ = v.Text() })
 				c, kind := checker{peers: []Peer{ActiveMQ()}}, body.Kind()
 				allocs(t, 0, "Check", func() { c.modifiedUTF8(body, kind) })
 			})
