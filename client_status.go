@@ -24,7 +24,8 @@ type Status struct {
 	Sent, NotSent, Unknown int64
 
 	// Blocked is how long the oldest waiting send has waited for the broker to take more messages, or 0 if no
-	// send waits. Waiting for a connection or an outcome does not count. Blocked does not affect Err.
+	// send waits. Waiting for a connection or an outcome does not count, so a full queue of ActiveMQ Classic
+	// does not show. Blocked does not affect Err.
 	Blocked time.Duration
 
 	Consumers []ConsumerStatus // the running consumers, oldest first

@@ -135,6 +135,9 @@ func (k *connection) checkOutput(ctx context.Context, o *output) error {
 //
 // ConsumeTx returns an error for a browser or for pre-settled messages. If the broker has no transactions, as
 // with RabbitMQ, the error matches [ErrUnsupported]. docs/transactions.md describes the guarantees.
+//
+// If a broker pre-settles messages without being asked, ConsumeTx handles those that have come, and returns an
+// error; use Consume for that source. ConsumeTx ignores a SettlementMode from ConsumeOptions.Link.
 func (c *Client) ConsumeTx(ctx context.Context, from Consumer, o *ConsumeOptions, handle func(context.Context, *Tx, View) error) error {
 	switch {
 	case handle == nil:

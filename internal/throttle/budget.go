@@ -18,7 +18,8 @@ const (
 	Consumer Use = iota
 
 	// A Request receives until it has its reply. Once there has been a transaction, requests leave half
-	// the room for the next, which may be the one that answers them.
+	// the room for the next, which may be the one that answers them. They leave at most 64 sessions. If that
+	// transaction needs more than are left, it and the requests wait for each other.
 	Request
 
 	// A Transaction gets all its sessions at once, or several could each wait for those of the others.

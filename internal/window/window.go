@@ -12,6 +12,11 @@
 // them one by one, since one of them may be what ended the last process. At a broker whose locks
 // end by themselves, a retry overrides them too.
 //
+// A window that adapts does not bound the memory of a burst: credit counts messages, and is issued before their size is known.
+// Do not bound the burst by AMQP's session window. Artemis and Classic then buffer the messages, and run out of
+// memory themselves. Nor is less credit a cure, as it slows quick handlers, and stalls those that need to read past
+// failing messages. Only the user knows the largest message, and can fix the window to suit it.
+//
 // The package is only arithmetic: it reads no clock and has no lock.
 package window
 
