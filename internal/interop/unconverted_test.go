@@ -41,6 +41,7 @@ func TestUnconvertedMessage(t *testing.T) {
 			require.Empty(t, stuck.views)
 			status := client.Status()
 			require.NoError(t, status.Err)
+			require.Len(t, status.Consumers, 1)
 			require.Zero(t, status.Consumers[0].Held)
 			stuck.stop()
 
