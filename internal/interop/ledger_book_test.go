@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -104,9 +105,22 @@ func (e bookEntry) missing() bool  { return e.confirmed && e.handled == 0 && e.d
 type inbox struct {
 	waiting  map[int][]serial
 	attempts map[serial]int // in which it failed alone
+	spent    map[int]serial // by group, if the group's latest call used up the attempts of a message
+	ending   func() bool    // reports whether the link is lost or its Client is closing
 }
 
-func newInbox() *inbox { return &inbox{waiting: map[int][]serial{}, attempts: map[serial]int{}} }
+func newInbox() *inbox {
+	return &inbox{waiting: map[int][]serial{}, attempts: map[serial]int{}, spent: map[int]serial{}, ending: func() bool { return false }}
+}
+
+// allowUncounted gives a message its turn back, if it is called again after what looked like its last attempt. The
+// Client does not count a failure on a link that is ending, and the retry can be due before the link has ended.
+func (in *inbox) allowUncounted(group int, n serial) {
+	if spent, ok := in.spent[group]; ok && spent == n && in.ending() {
+		in.waiting[group] = slices.Insert(in.waiting[group], 0, n)
+	}
+	delete(in.spent, group)
+}
 
 func newBook(messages int, groupOf func(serial) int) *book {
 	return &book{entries: make([]bookEntry, messages), groups: map[int][]serial{}, groupOf: groupOf, broken: map[string][]serial{}}
@@ -179,6 +193,7 @@ func (b *book) called(in *inbox, batch ...serial) (err error) {
 	taken := map[int]int{} // by group
 	for _, n := range batch {
 		group := b.groupOf(n)
+		in.allowUncounted(group, n)
 		waiting := in.waiting[group][taken[group]:]
 		inTurn := len(waiting) > 0 && waiting[0] == n
 		b.forbid(!inTurn, "the Client left the order in which a group arrived", n)
@@ -195,11 +210,14 @@ func (b *book) called(in *inbox, batch ...serial) (err error) {
 		}
 	case len(batch) > 1:
 		return err
+	case errors.Is(err, amqpjms.ErrPermanent):
+		b.entries[first].givenUp = true
 	default:
 		in.attempts[first]++
-		if in.attempts[first] < ledgerAttempts && !errors.Is(err, amqpjms.ErrPermanent) {
+		if in.attempts[first] < ledgerAttempts {
 			return err
 		}
+		in.spent[b.groupOf(first)] = first
 		b.entries[first].givenUp = true
 	}
 	delete(in.attempts, batch[0])
@@ -320,6 +338,36 @@ func TestBookTellsWhoReordered(t *testing.T) {
 			}
 			assert.Equal(t, tt.broker, b.entries[6].early, "by the broker")
 			assert.Equal(t, tt.client, len(b.broken) > 0, "by the Client")
+		})
+	}
+}
+
+func TestBookAllowsMoreAttemptsOnlyWhileLinkEnds(t *testing.T) {
+	const permanent, failing, healthy serial = 3, 4, 5
+	for _, tt := range []struct {
+		name           string
+		calls          []serial
+		ending, broken bool
+	}{
+		{"given up", []serial{failing, failing, failing, healthy}, false, false},
+		{"given up just before the end", []serial{failing, failing, failing, healthy}, true, false},
+		{"more attempts on an ending link", []serial{failing, failing, failing, failing, failing}, true, false},
+		{"another attempt on a sound link", []serial{failing, failing, failing, failing}, false, true},
+		{"another attempt after the next message", []serial{failing, failing, failing, healthy, failing}, true, true},
+		{"overtaken with attempts left", []serial{failing, failing, healthy}, true, true},
+		{"overtaken after another attempt", []serial{failing, failing, failing, failing, healthy}, true, true},
+		{"another attempt after a permanent error", []serial{permanent, permanent}, true, true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			b, in := newBook(8, func(serial) int { return 0 }), newInbox()
+			in.ending = func() bool { return tt.ending }
+			b.arrived(in, tt.calls[0])
+			b.arrived(in, healthy)
+			for _, n := range tt.calls {
+				err := b.called(in, n)
+				assert.Equal(t, n == healthy, err == nil, "success of %d", n)
+			}
+			assert.Equal(t, tt.broken, len(b.broken) > 0, "broken: %v", b.broken)
 		})
 	}
 }

@@ -312,7 +312,7 @@ func (r *ledgerRun) finish() {
 		return r.count(bookEntry.missing) == 0
 	})
 	for _, c := range consumers {
-		r.close(c.ledgerClient)
+		r.closeConsumer(c)
 	}
 }
 
@@ -367,7 +367,7 @@ func (r *ledgerRun) killConsumer(traffic func()) {
 // replaceConsumer closes the consumer and starts another, as a deployment does.
 func (r *ledgerRun) replaceConsumer(traffic func()) {
 	traffic()
-	r.close(r.consumer.ledgerClient)
+	r.closeConsumer(r.consumer)
 	r.startConsumer()
 }
 
@@ -376,6 +376,7 @@ type ledgerConsumer struct {
 	ledgerClient
 	book               *book
 	dying, interrupted atomic.Bool
+	closing            atomic.Bool
 	busy               sync.Map // has a key for each group that is in a handler
 
 	// The book's lock guards these fields.
@@ -408,6 +409,11 @@ func (r *ledgerRun) startConsumer() {
 	r.consumer = c
 }
 
+func (r *ledgerRun) closeConsumer(c *ledgerConsumer) {
+	c.closing.Store(true)
+	r.close(c.ledgerClient)
+}
+
 func (c *ledgerConsumer) tap() proxyTaps {
 	var connection int
 	c.book.with(func() {
@@ -422,8 +428,10 @@ func (c *ledgerConsumer) tap() proxyTaps {
 // attached runs before the link has credit, so the new inbox misses no delivery.
 func (c *ledgerConsumer) attached() {
 	c.book.with(func() {
+		connection := c.connections
 		c.inbox = newInbox()
-		c.inboxes[c.connections] = c.inbox
+		c.inbox.ending = func() bool { return c.closing.Load() || !c.Connected() || c.connections != connection }
+		c.inboxes[connection] = c.inbox
 	})
 }
 
