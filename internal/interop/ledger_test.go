@@ -63,6 +63,9 @@ const (
 	ledgerStall    = time.Minute
 )
 
+// ledgerQueue is the queue whose consumers are cut. Its prefix avoids a race in Artemis; see README.md.
+const ledgerQueue = "ledger.work"
+
 // A ledgerRun is TestLedger on one queue.
 type ledgerRun struct {
 	*book
@@ -103,7 +106,7 @@ func newLedgerRun(t *testing.T, c cluster, queueType string, messages, groups in
 	if queueType == "quorum" {
 		r.queue, r.dead = s.typed(t, "work", queueType), s.typed(t, "dead", queueType)
 	} else {
-		r.queue, r.dead = s.queue(t, "work"), s.queue(t, "dead")
+		r.queue, r.dead = s.queue(t, ledgerQueue), s.queue(t, "dead")
 	}
 	r.declared = time.Now()
 	log := newPeerLog()

@@ -87,7 +87,7 @@ func runTxLedger(t *testing.T, b broker, command splitterCommand) txBook {
 
 func (r *txLedger) sendInputs() {
 	c := r.broker.dial(r.t, r.server.hostPort)
-	r.inputs, r.first, r.second, r.dead = c.queue(r.t, "inputs"), c.queue(r.t, "first"), c.queue(r.t, "second"), c.queue(r.t, "dead")
+	r.inputs, r.first, r.second, r.dead = c.queue(r.t, ledgerQueue), c.queue(r.t, "first"), c.queue(r.t, "second"), c.queue(r.t, "dead")
 	inputs := make([]*amqpjms.Message, len(r.book))
 	for n := range inputs {
 		inputs[n] = amqpjms.NewText(serial(n).text())
