@@ -17,8 +17,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// This proves the remedy of "A consumer that loses its connection" in docs/artemis.md. To see the fault, take
-// "one-thread" out. README.md has the cause.
+// This proves the remedy of "Lost consumers" in docs/artemis.md. Without "one-thread" it fails, though not in
+// every run. README.md has the cause.
 func TestCutConsumersAtArtemis(t *testing.T) {
 	const bursts, burst = 1000, 300
 	b := artemis()

@@ -359,13 +359,16 @@ func TestBookAllowsMoreAttemptsOnlyWhileLinkEnds(t *testing.T) {
 		{"another attempt after a permanent error", []serial{permanent, permanent}, true, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			b, in := newBook(8, func(serial) int { return 0 }), newInbox()
+			b, in := newBook(10, func(n serial) int { return int(n) / 8 }), newInbox()
 			in.ending = func() bool { return tt.ending }
 			b.arrived(in, tt.calls[0])
 			b.arrived(in, healthy)
 			for _, n := range tt.calls {
 				err := b.called(in, n)
 				assert.Equal(t, n == healthy, err == nil, "success of %d", n)
+				b.arrived(in, 8)
+				b.arrived(in, 9)
+				assert.NoError(t, b.called(in, 8, 9), "a batch of another group")
 			}
 			assert.Equal(t, tt.broken, len(b.broken) > 0, "broken: %v", b.broken)
 		})

@@ -15,12 +15,12 @@ last_words() {
 	' "$log"
 }
 
-first() { grep -aE -m 6 "$1" | cut -c -200; }
+first() { grep -aE -m 6 "$1" "$log" | cut -c -200; }
 failures=$(
-	last_words | first .
-	first '^[[:space:]]+(Error Trace|Error|Messages):' <"$log"
-	first '^ +--- FAIL' <"$log"
-	first '^(--- FAIL|panic:)' <"$log"
+	last_words | head -n 8 | cut -c -200
+	first '^[[:space:]]+(Error Trace|Error|Messages):'
+	first '^ +--- FAIL'
+	first '^(--- FAIL|panic:)'
 )
 [ -z "$failures" ] || printf 'The first failures, which the output above has in full:\n%s\n' "$failures"
 exit 1
