@@ -16,10 +16,10 @@ import (
 // A Forwarder forwards messages from one peer to another. The zero Forwarder works for unknown
 // peers. Forwarders are comparable.
 //
-// A relative delay (x-opt-delivery-delay) needs a real creation-time from its sender. Without one, forwarding
-// and [View.Parts] fail; use [Client.Resend], which counts that delay as over. If the creation-time is Go's
-// zero time, a Forwarder takes the delay as over, so the message can arrive early, whereas [DelayRequest]
-// counts it from the arrival.
+// A relative delay (x-opt-delivery-delay) needs a real creation-time from its sender. If the field is absent,
+// forwarding and [View.Parts] fail; use [Client.Resend], which counts that delay as over. If the creation-time
+// is Go's zero time, a Forwarder takes the delay as over, so the message can arrive early, whereas
+// [RawMessage.DelayRequest] counts it from the arrival.
 type Forwarder struct {
 	// From is the peer that messages come from. AMQ_SCHEDULED_DELAY is a delay if its form is
 	// [DelayProperty], and otherwise belongs to the application.
