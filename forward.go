@@ -16,7 +16,7 @@ import (
 // A Forwarder forwards messages from one peer to another. The zero Forwarder works for unknown
 // peers. Forwarders are comparable.
 //
-// A relative delay (x-opt-delivery-delay) needs a real creation-time from its sender. If the field is absent,
+// A relative delay (x-opt-delivery-delay) needs a real creation-time from its sender. If the message has no creation-time at all,
 // forwarding and [View.Parts] fail; use [Client.Resend], which counts that delay as over. If the creation-time
 // is Go's zero time, a Forwarder takes the delay as over, so the message can arrive early, whereas
 // [RawMessage.DelayRequest] counts it from the arrival.

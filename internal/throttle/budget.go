@@ -18,7 +18,7 @@ const (
 	Consumer Use = iota
 
 	// A Request receives until it has its reply. Once there has been a transaction, requests leave half
-	// the room for the next, which may be the one that answers them. They leave at most 64 sessions. If that
+	// the room, up to 64 sessions, for the next transaction, which may be the one that answers them. If that
 	// transaction needs more than are left, it and the requests wait for each other.
 	Request
 
