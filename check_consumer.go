@@ -13,7 +13,7 @@ const whoJMSSpec = "JMS"
 
 // Check returns the mistakes that make the consumer receive nothing, or too much, although
 // [Consumer.Link] accepts them. Each problem says what to write instead. Who is the peer's Product,
-// or "JMS" if the peer does not matter. The zero Peer stands for all predefined ones.
+// or "JMS" if the peer does not matter. The zero Peer stands for all predefined peers.
 //
 // A selector that [ParseSelector] refuses is a problem too. With AnySelector it is not, and Check
 // looks only at its names and brackets. Check does not repeat Link's other errors. Its cost is linear

@@ -272,8 +272,8 @@ func adjustLink(o *amqp.ReceiverOptions, adjust func(*amqp.ReceiverOptions)) err
 // consumers on other connections. from is the Consumer that created the subscription. Unsubscribe returns an
 // error if this Client still consumes the subscription. A subscription that does not exist is not an error.
 // If the broker refuses, Unsubscribe returns go-amqp's error unchanged, so control characters in the error's
-// text are not escaped; print it with %q. At Artemis and Broker-J, a user without the right to delete gets nil,
-// and the subscription stays.
+// text are not escaped; print it with %q. On Artemis and Broker-J, a user without permission to delete gets nil, and
+// the subscription stays.
 func (c *Client) Unsubscribe(ctx context.Context, from Consumer) error {
 	if !from.Durable {
 		return invalid("subscription", quote(from.Subscription), "not durable (Consumer.Durable)")

@@ -8,13 +8,13 @@ import (
 
 // Resend sends a received message again: to retry it later, to replay a dead letter, or to pass it to another
 // broker. JMS reads the same message there, apart from its destination, its delivery count and the options,
-// which may be nil. The delivery time and the expiration keep their instants. A schedule, such as
-// AMQ_SCHEDULED_CRON, is removed so that it does not run twice, as is all that [Client.Forward] removes. At
-// another product, a named reply-to means the queue or topic of that name there.
+// which may be nil. The delivery time and the expiration remain the same points in time. A schedule, such as
+// AMQ_SCHEDULED_CRON, is removed so that it does not run twice, as is everything that [Client.Forward] removes. On
+// a different broker product, a named reply-to means the queue or topic of that name there.
 //
 // Errors are the same as for [Client.Send], and none matches [ErrPermanent]. An error also matches [ErrExpired]
-// if the message has expired, or would before it is due. It matches [ErrUnsupported] if the broker cannot delay
-// the message, or is another product at which the reply-to cannot work. docs/resending.md has recipes.
+// if the message has expired, or would expire before it is due. It matches [ErrUnsupported] if the broker cannot
+// delay the message, or is a different product on which the reply-to cannot work. docs/resending.md has recipes.
 func (c *Client) Resend(ctx context.Context, to Destination, v View, o *ResendOptions) error {
 	r, err := resendNow(to, v, o)
 	if err != nil {
@@ -25,11 +25,11 @@ func (c *Client) Resend(ctx context.Context, to Destination, v View, o *ResendOp
 
 // Forward sends a received message to a destination by the rules of [Forwarder.Append]. The message keeps its
 // id, expiration, properties and body. Forward removes whatever would make the broker drop, misroute or
-// refuse the message, such as Artemis's id for duplicate detection. The time since the message was received
-// is deducted from its ttl, as by [Header.LowerTTL]. Errors are the same as for [Client.Send].
+// refuse the message, such as Artemis's duplicate detection id. The time since the message was received is deducted
+// from its ttl, as by [Header.LowerTTL]. Errors are the same as for [Client.Send].
 //
 // Most programs want [Client.Resend]. Forward only logs a warning if the message has expired, if its reply-to
-// cannot work at the next broker, or if its schedule will run again.
+// cannot work on the next broker, or if its schedule will run again.
 func (c *Client) Forward(ctx context.Context, to Destination, v View) error {
 	return c.passOn(ctx, to, func(k *connection, dst []byte) (output, error) { return k.composeForward(dst, to, v) })
 }

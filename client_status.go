@@ -18,27 +18,27 @@ type Status struct {
 	Reconnects int64
 
 	// Sent, NotSent and Unknown count messages by the result of sending them: nil, [ErrNotSent] or
-	// [ErrOutcomeUnknown]. They include requests, replies and dead letters, and each attempt to send counts
-	// once. A message to a topic without subscribers counts as Sent, and so does a request that gets no
-	// reply. A reply to a requester that has left counts as NotSent.
+	// [ErrOutcomeUnknown]. They include requests, replies and dead letters, and each send attempt counts once. A
+	// message to a topic without subscribers counts as Sent, and so does a request that gets no reply. A reply
+	// to a requester that is gone counts as NotSent.
 	Sent, NotSent, Unknown int64
 
-	// Blocked is how long the oldest waiting send has waited for the broker to take more messages, or 0 if no
-	// send waits. Waiting for a connection or an outcome does not count, so a full queue of ActiveMQ Classic
-	// does not show. Blocked does not affect Err.
+	// Blocked measures backpressure. It is how long the oldest waiting send has waited for the broker to take
+	// more messages, or 0 if no send is waiting. Waiting for a connection or an outcome does not count, so a
+	// full queue on ActiveMQ Classic does not show up here. Blocked does not affect Err.
 	Blocked time.Duration
 
 	Consumers []ConsumerStatus // the running consumers, oldest first
 }
 
-// A ConsumerStatus is a snapshot of a call of [Client.Consume]. Its counts start with that call, and continue
+// A ConsumerStatus is a snapshot of a call to [Client.Consume]. Its counts start with that call, and continue
 // across reconnects.
 type ConsumerStatus struct {
 	Consumer Consumer // as it was passed to Consume
 
 	// Err says why the consumer is not attached, or that it is stalled. A consumer is stalled if it has
-	// finished no message for 30 s and can hold no more, because its messages wait for a retry or keep coming
-	// back after [ErrRedeliver].
+	// finished no message for 30 s and can hold no more, because its messages are waiting for a retry or keep
+	// being redelivered after [ErrRedeliver].
 	//
 	// From RabbitMQ 4.3 on, a consumer is also stalled while it retries a message past the consumer timeout of a
 	// quorum queue; see docs/rabbitmq.md. Err is nil again once that message is settled. A slow first attempt
@@ -48,12 +48,12 @@ type ConsumerStatus struct {
 	Held    int   // messages that are received and not settled
 	Handled int64 // messages that were handled and settled
 	Retried int64 // messages that were kept for another attempt, counted at each failure
-	GivenUp int64 // messages that were rejected or became dead letters
+	GivenUp int64 // messages that were rejected or dead-lettered
 
 	Busy time.Duration // how long the oldest running handler has run
 }
 
-// Status returns the state of the Client now. It does not wait for the network or for a handler.
+// Status returns the Client's current state. It does not wait for the network or for a handler.
 func (c *Client) Status() Status {
 	c.mu.Lock()
 	k, outage, calls := c.conn, c.outage, slices.Clone(c.calls)

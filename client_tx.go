@@ -19,9 +19,9 @@ const (
 )
 
 // A Tx collects the messages of a transaction, up to 64 MiB for up to 64 destinations. No message leaves the
-// process until the function that got the Tx has returned nil. Once that function has returned, the methods
+// process until the function that received the Tx has returned nil. Once that function has returned, the methods
 // of the Tx fail. The methods are safe for concurrent use. Their errors match [ErrNotSent], and leave the Tx
-// as it was.
+// unchanged.
 type Tx struct {
 	ctx    context.Context
 	client *Client
@@ -36,12 +36,12 @@ type Tx struct {
 
 // Transact calls f, and if f returns nil, sends the messages of the Tx in one transaction: either all of them
 // arrive, or none. Messages to one destination keep their order. Transact calls f at most once, and returns
-// an error of f unchanged. docs/transactions.md describes the guarantees.
+// any error from f unchanged. docs/transactions.md describes the guarantees.
 //
 // Any other error matches either [ErrNotSent] or [ErrOutcomeUnknown]. The outcome is unknown if, for example,
-// the commit got no answer. The transaction fails if a destination takes nothing for 5 s although the broker
-// still responds. If the broker has no transactions, as with RabbitMQ, f is not called, and the error also
-// matches [ErrUnsupported].
+// the commit received no response. The transaction fails if a destination accepts nothing for 5 s although the
+// broker still responds. If the broker does not support transactions, as with RabbitMQ, f is not called, and the
+// error also matches [ErrUnsupported].
 func (c *Client) Transact(ctx context.Context, f func(*Tx) error) error {
 	if f == nil {
 		return ErrNotSent.mark(errNilHandler())
@@ -127,17 +127,18 @@ func (k *connection) checkOutput(ctx context.Context, o *output) error {
 // ConsumeTx is like [Client.Consume], but accepts each message in one transaction with its outputs. The
 // outputs are the messages that the handler sends through the Tx, or else the message's dead letter. They
 // appear exactly once on the broker, although the handler may run again. If the broker refuses or blocks an
-// output, that counts as a failure of the handler. [ErrRedeliver] drops the handler's outputs.
+// output, that counts as a handler failure. [ErrRedeliver] drops the handler's outputs.
 //
 // The work of the handlers that have finished is committed together, up to 4 MiB and 64 destinations. During
-// a commit the groups of its messages wait, and the handlers go on with other groups. If a commit gets no
-// answer, the Client attaches again, and the broker delivers whatever was not committed.
+// a commit the groups of its messages wait, and the handlers continue with other groups. If a commit receives no
+// response, the Client reattaches, and the broker redelivers whatever was not committed.
 //
-// ConsumeTx returns an error for a browser or for pre-settled messages. If the broker has no transactions, as
-// with RabbitMQ, the error matches [ErrUnsupported]. docs/transactions.md describes the guarantees.
+// ConsumeTx returns an error for a browser or for pre-settled messages. If the broker does not support
+// transactions, as with RabbitMQ, the error matches [ErrUnsupported]. docs/transactions.md describes the
+// guarantees.
 //
-// If a broker pre-settles messages without being asked, ConsumeTx handles those that have come, and returns an
-// error; use Consume for that source. ConsumeTx ignores a SettlementMode from ConsumeOptions.Link.
+// If a broker pre-settles messages without being asked, ConsumeTx handles the messages that have arrived, and
+// returns an error; use Consume for that source. ConsumeTx ignores a SettlementMode from ConsumeOptions.Link.
 func (c *Client) ConsumeTx(ctx context.Context, from Consumer, o *ConsumeOptions, handle func(context.Context, *Tx, View) error) error {
 	switch {
 	case handle == nil:
@@ -175,12 +176,12 @@ func (tx *Tx) close() (outputs []output) {
 	return outputs
 }
 
-// Send adds m to the transaction, with the checks of [Client.Send]. m can be reused at once. The
-// timestamp, delivery time and expiration count from this call, not from the commit (AMQ-8320).
+// Send adds m to the transaction, with the checks of [Client.Send]. m can be reused immediately. The timestamp,
+// delivery time and expiration count from this call, not from the commit (AMQ-8320).
 func (tx *Tx) Send(p Producer, m *Message) (Stamp, error) { return tx.send(p, m, false) }
 
-// Reply adds a reply to the transaction, by the rules of [Client.Reply]. If the requester has left, the rest
-// of the transaction is committed without the reply.
+// Reply adds a reply to the transaction, by the rules of [Client.Reply]. If the requester is gone, the rest of
+// the transaction is committed without the reply.
 func (tx *Tx) Reply(request View, m *Message) error {
 	if tx == nil || tx.conn == nil {
 		return errTxClosed()

@@ -133,7 +133,7 @@ func (s *Stamp) annotations() (destination, delay numberEntry) {
 
 // Annotations iterates over the message annotations that the producer sets: the kind of the
 // destination, and the delay. A value is an int8, int64 or time.Time, for AMQP's byte, long and
-// timestamp, or nil to remove an annotation of an earlier send. A [DelayProperty] is in
+// timestamp, or nil to remove an annotation left by an earlier send. A [DelayProperty] is in
 // [Stamp.ApplicationProperties], and the kind of message in [Body.Outgoing].
 func (s Stamp) Annotations() iter.Seq2[string, any] {
 	return func(yield func(string, any) bool) {

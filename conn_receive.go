@@ -10,12 +10,12 @@ import (
 )
 
 // An OpenConsumer is a consumer opened with go-amqp, in its own session. Leave ends that session and
-// keeps a durable subscription. Receiver.Close deletes the subscription, and so does an error of
-// the link, such as a message that go-amqp cannot decode (see [CharRewriter]). Methods are safe for
-// concurrent use.
+// keeps a durable subscription. Receiver.Close deletes the subscription, and so does a link error,
+// such as a message that go-amqp cannot decode (see [CharRewriter]). Methods are safe for concurrent
+// use.
 type OpenConsumer struct {
 	Receiver    *amqp.Receiver
-	Destination Destination // with the name of a temporary one from the peer
+	Destination Destination // if temporary, has the name that the peer assigned
 
 	session *amqp.Session
 	maker   *amqp.Sender // of a temporary topic
@@ -23,13 +23,13 @@ type OpenConsumer struct {
 }
 
 // Open attaches the consumer. Dial conn with c.ClientID as amqp.ConnOptions.ContainerID. Nothing
-// checks that, and with another one a durable subscription is not found again. k is 1 unless the
-// connection has several consumers of a shared subscription, see [Consumer.Link]; for credit see
-// amqp.ReceiverOptions. A temporary destination without a name is created, and lives until Leave:
-// use it as a reply-to. A changed selector, no-local or topic replaces a durable subscription.
+// checks that, and with a different container id a durable subscription is not found again. k is 1
+// unless the connection has several consumers of a shared subscription, see [Consumer.Link]; for
+// credit see amqp.ReceiverOptions. A temporary destination without a name is created, and lives until
+// Leave: use it as a reply-to. A changed selector, no-local or topic replaces a durable subscription.
 //
 // Errors are those of [Consumer.Link] and go-amqp, and a *[ValueError] if the peer does not accept
-// a filter or returns no address. On error a durable subscription stays, even a new one.
+// a filter or returns no address. On error a durable subscription is kept, even a new one.
 func (c Consumer) Open(ctx context.Context, conn *amqp.Conn, k int, credit int32) (*OpenConsumer, error) {
 	if err := openingError(ctx, conn); err != nil {
 		return nil, err
@@ -124,10 +124,11 @@ func (o *OpenConsumer) attach(ctx context.Context, l Link, options *amqp.Receive
 	return nil
 }
 
-// Leave ends the consumer. It keeps a durable subscription and deletes a temporary destination,
+// Leave stops the consumer. It keeps a durable subscription and deletes a temporary destination,
 // which Broker-J keeps until the connection ends. Give ctx a deadline, as Leave waits for the peer.
 // First settle the messages that the consumer holds, including prefetched ones (Receiver.Prefetched):
-// ModifiedFailed if handling had started, Released if not. Peers treat unsettled ones differently.
+// ModifiedFailed if handling had started, Released if not. Peers differ in how they treat unsettled
+// messages.
 func (o *OpenConsumer) Leave(ctx context.Context) error {
 	// A link that fails to close has ended already, or ends with the session.
 	if !o.durable {
@@ -139,10 +140,11 @@ func (o *OpenConsumer) Leave(ctx context.Context) error {
 	return o.session.Close(ctx)
 }
 
-// Unsubscribe ends the consumer and deletes its subscription, unless a shared durable one has other
-// consumers. To delete a subscription without a consumer, open it with a credit of -1, to receive no
-// messages, and call Unsubscribe; an unknown one is created and deleted without an error. If ctx is
-// done first, the subscription is deleted later, and the consumer still needs Leave.
+// Unsubscribe stops the consumer and deletes its subscription, unless it is a shared durable
+// subscription that has other consumers. To delete a subscription without a consumer, open it with a
+// credit of -1, to receive no messages, and call Unsubscribe; an unknown subscription is created and
+// deleted without an error. If ctx is done first, the subscription is deleted later, and the consumer
+// still needs Leave.
 func (o *OpenConsumer) Unsubscribe(ctx context.Context) error {
 	if err := o.Receiver.Close(ctx); err != nil {
 		if ctx.Err() == nil { // otherwise the end of the session would overtake the detach

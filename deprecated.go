@@ -102,7 +102,8 @@ func JMSXGroupSeq(sequence uint32) int32 { return int32(sequence) }
 // Deprecated: Use uint32(seq).
 func GroupSequence(seq int32) uint32 { return uint32(seq) }
 
-// Refusal returns the error for a broker without a scheduler to reject a message that is not due.
+// Refusal returns the error with which a broker without a scheduler rejects a message that is not
+// due.
 //
 // Deprecated: Use [DelayRequest.RejectError].
 func (d DelayRequest) Refusal() *amqp.Error {
@@ -116,7 +117,7 @@ func (d DelayRequest) Refusal() *amqp.Error {
 // ReachesSubscription reports whether a subscription existed in the millisecond in which a message
 // was sent to its topic [jms 7.9].
 //
-// Deprecated: Compare [View.Timestamp] with the time of the subscription.
+// Deprecated: Compare [View.Timestamp] with the subscription's creation time.
 func ReachesSubscription(sent, subscribed time.Time) bool {
 	return subscribed.UnixMilli() <= sent.UnixMilli()
 }

@@ -61,18 +61,19 @@ func (k DestinationKind) Annotation() int8 {
 
 func (k DestinationKind) valid() bool { return Queue <= k && k <= TemporaryTopic }
 
-// A Destination is the destination of a message or reply. The zero Destination is none.
+// A Destination is the destination of a message or reply. The zero Destination means no destination.
 // Destinations are comparable. [Destination.Set] reads one from text such as "topic://news".
 //
-// Brokers have syntax within names, which is sent as it is, so do not build a name from untrusted
-// text. ActiveMQ Classic reads "a,topic://t" as two destinations and "a?x=1" as one with an option.
-// Artemis reads "a::b" as queue b of address a. [Check] reports such names.
+// Brokers interpret special syntax in names, and that syntax is sent unchanged, so do not build a
+// name from untrusted text. ActiveMQ Classic reads "a,topic://t" as two destinations and "a?x=1" as
+// one with an option. Artemis reads "a::b" as queue b of address a. [Check] reports such names.
 type Destination struct {
 	Kind DestinationKind
 	Name string // as used by applications, without the peer's prefix
 
 	// Address, if set, is the address on the wire and overrides Name. [Peer.Destination] sets it if
-	// the name would give another address, and [View.Reply] to keep the request's address.
+	// the name would produce a different address, and [View.Reply] sets it to keep the request's
+	// address.
 	Address string
 }
 
@@ -82,7 +83,7 @@ func (k DestinationKind) Named(name string) Destination { return Destination{Kin
 // IsZero reports whether there is no destination.
 func (d Destination) IsZero() bool { return d == Destination{} }
 
-// String returns kind and name, such as "queue orders". It quotes a name that is not printable.
+// String returns the kind and name, such as "queue orders". It quotes a name that is not printable.
 func (d Destination) String() string {
 	if d.IsZero() {
 		return "none"
@@ -156,17 +157,18 @@ func kindOfWords(words string) DestinationKind {
 	return kind
 }
 
-// Address returns the address of a destination at the peer: d.Address, or the peer's prefix and the
+// Address returns the address of a destination on the peer: d.Address, or the peer's prefix and the
 // name, percent-encoded if necessary. It keeps names that already have the prefix, and those of
 // temporary destinations, which the peer generates.
 //
 // For a peer with percent-encoded names, it also converts bare names, as in the reply-to of AMQP
-// 0-9-1 clients, and addresses of RabbitMQ 3. There a topic whose name starts with /exchanges/ is the
-// address of an exchange. An unknown kind, a missing name and invalid UTF-8 are errors, of type
-// *[ValueError].
+// 0-9-1 clients, and RabbitMQ 3 addresses. On such a peer, a topic whose name starts with /exchanges/
+// is the address of an exchange. An unknown kind, a missing name and invalid UTF-8 are errors, of
+// type *[ValueError].
 //
-// So a key of amq.topic that starts with /exchanges/ needs d.Address. If a JMS sender has called an
-// exchange a queue, send to the received destination itself, or to the topic of its name.
+// So an amq.topic routing key that starts with /exchanges/ needs d.Address. If a JMS sender has
+// called an exchange a queue, send to the received destination itself, or to the topic with the same
+// name.
 func (p Peer) Address(d Destination) (string, error) {
 	switch {
 	case d.IsZero():
@@ -290,14 +292,14 @@ func encode(name string, keep func(c byte) bool) string {
 
 const upperHex = "0123456789ABCDEF"
 
-// Destination returns the destination of an address at the peer. If kind is unknown, the longest
+// Destination returns the destination of an address on the peer. If kind is unknown, the longest
 // matching prefix decides, then fallback, and then it is a queue. The name has no prefix and is
-// percent-decoded if the peer encodes names. [Peer.Address] converts it back, or returns an error
-// if the address is empty or not valid UTF-8. An exchange of RabbitMQ 4 counts as a topic's prefix, but
-// stays in the name unless it is that of the peer's topics.
+// percent-decoded if the peer encodes names. [Peer.Address] converts it back, or returns an error if
+// the address is empty or not valid UTF-8. A RabbitMQ 4 exchange counts as a topic's prefix, but stays
+// in the name unless it is the exchange that the peer uses for topics.
 //
-// At ActiveMQ Classic the prefix overrides the kind, which that broker leaves as it was when it
-// moves a message, as from a virtual topic to a queue. Elsewhere the kind decides, as in Qpid JMS.
+// On ActiveMQ Classic the prefix overrides the kind, which that broker leaves unchanged when it moves
+// a message, for example from a virtual topic to a queue. Elsewhere the kind decides, as in Qpid JMS.
 func (p Peer) Destination(address string, kind, fallback DestinationKind) Destination {
 	kind, name, kept := p.destination(address, kind, fallback)
 	return Destination{kind, name, kept}

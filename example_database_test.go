@@ -19,8 +19,8 @@ import (
 )
 
 // An outbox relay sends the rows of a table in order, and deletes them up to the first that failed.
-// Run one relay for each table. It can send a row again, even after a clean stop, so receivers must
-// skip duplicates by the property eventId.
+// Run one relay for each table. It can send a row again, even after a graceful shutdown, so
+// receivers must deduplicate by the eventId property.
 //
 //	CREATE TABLE outbox (
 //	    seq  bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
@@ -75,7 +75,7 @@ func ExampleClient_SendAll() {
 }
 
 // A sink stores each batch in one database transaction. A message that is not a sale, or that the
-// database refuses, becomes a dead letter, and the rest of its batch is stored.
+// database refuses, is dead-lettered, and the rest of its batch is stored.
 //
 //	CREATE TABLE sales (id bigint PRIMARY KEY, cents bigint NOT NULL CHECK (cents >= 0));
 func ExampleClient_ConsumeBatches() {

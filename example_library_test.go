@@ -38,7 +38,7 @@ func (l *Letter) Send(p amqpjms.Producer, now time.Time) (encoded []byte, err er
 	return amqpjms.Editor{Peer: p.Peer}.Append(nil, l.Stamp, &l.Message)
 }
 
-// A client library has a message type of its own, and exchanges it with JMS applications as bytes.
+// A client library has its own message type, and exchanges it with JMS applications as bytes.
 func Example_clientLibrary() {
 	peer := amqpjms.ActiveMQ()
 	body, err := amqpjms.MapBody(map[string]any{"article": int64(4711), "price": 42.5})
@@ -125,7 +125,7 @@ func (d *Duration) UnmarshalText(text []byte) error {
 	return err
 }
 
-// A configuration gives its durations with a unit.
+// A configuration specifies its durations with a unit.
 func ExampleProducer_durations() {
 	var config struct {
 		amqpjms.Producer
@@ -144,7 +144,8 @@ func ExampleProducer_durations() {
 	// true
 }
 
-// A struct that embeds a Destination hides its methods for decoding, so that its own fields load too.
+// A struct that embeds a Destination hides the Destination's decoding methods, so that its own fields
+// load too.
 func ExampleDestination_embedded() {
 	type Route struct {
 		*amqpjms.Destination

@@ -12,7 +12,7 @@ import (
 	"github.com/amqpjms/amqpjms"
 )
 
-// A consumer reads a stream of RabbitMQ from its beginning.
+// A consumer reads a RabbitMQ stream from the beginning.
 func ExampleClient_Consume_stream() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
@@ -63,7 +63,7 @@ func ExampleClient_Consume_streamFilter() {
 	}
 }
 
-// A consumer of a quorum queue of RabbitMQ 4.3 lifts its consumer timeout, so that it can retry a message for days.
+// A consumer of a RabbitMQ 4.3 quorum queue lifts its consumer timeout, so that it can retry a message for days.
 func ExampleClient_Consume_consumerTimeout() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()

@@ -17,29 +17,29 @@ import (
 // peers. Forwarders are comparable.
 //
 // A relative delay (x-opt-delivery-delay) needs a real creation-time from its sender. If the message has no creation-time at all,
-// forwarding and [View.Parts] fail; use [Client.Resend], which counts that delay as over. If the creation-time
-// is Go's zero time, a Forwarder takes the delay as over, so the message can arrive early, whereas
-// [RawMessage.DelayRequest] counts it from the arrival.
+// forwarding and [View.Parts] fail; use [Client.Resend], which treats that delay as elapsed. If the
+// creation-time is Go's zero time, a Forwarder treats the delay as elapsed, so the message can arrive early,
+// whereas [RawMessage.DelayRequest] counts the delay from arrival.
 type Forwarder struct {
 	// From is the peer that messages come from. AMQ_SCHEDULED_DELAY is a delay if its form is
 	// [DelayProperty], and otherwise belongs to the application.
 	From Peer
 
 	// To is the next peer. A delay is forwarded as an absolute time, even in the past, because a
-	// relative one would start again: in x-opt-scheduled-enqueue-time if that is To's form, or else
-	// in x-opt-delivery-time. If To cannot delay, a delay that is not over is an error that
-	// matches [ErrUnsupported]. Unlike a [Producer], a Forwarder passes such a delay to the zero
-	// Peer, which may deliver the message at once. For Broker-J, which would take a long for a delay,
-	// a time that is past is written as a timestamp.
+	// relative one would start over: in x-opt-scheduled-enqueue-time if that is To's form, or else in
+	// x-opt-delivery-time. If To cannot delay, a delay that has not elapsed is an error that matches
+	// [ErrUnsupported]. Unlike a [Producer], a Forwarder passes such a delay to the zero Peer, which may
+	// deliver the message immediately. For Broker-J, which would treat a long as a delay, a time in the past
+	// is written as a timestamp.
 	To Peer
 
-	// NodeDefault is the mode of a message whose header has no durable. For [Forwarder.Forward]
-	// that is only a message without a header; see [HeaderFrom].
+	// NodeDefault is the mode of a message whose header has no durable field. For [Forwarder.Forward] that is
+	// only a message without a header; see [HeaderFrom].
 	NodeDefault DeliveryMode
 
-	// Served says that messages have already waited at From. Their delay is removed, due or not.
+	// Served says that messages have already waited on From. Their delay is removed, due or not.
 	//
-	// Deprecated: A delivery time that is past has no effect. Use a [Change] to remove any other.
+	// Deprecated: A delivery time in the past has no effect. Use a [Change] to remove any other.
 	Served bool `json:",omitzero"`
 }
 
@@ -95,16 +95,16 @@ func (h Header) forwarded(nodeDefault DeliveryMode) Header {
 
 // Append appends a copy of an encoded message to dst, as forwarded now. It makes durable explicit
 // ([Header.Explicit]), removes first-acquirer, delivery-count and delivery annotations, and
-// replaces the delay by its end ([Forwarder.To]). Like [Stamp.Apply], it removes stale properties of
-// brokers, and nulls that end the next peer's receivers: annotations for RabbitMQ, and the body with
-// Peer.NoNullBody. For RabbitMQ, a message without a body gets an empty one. A ttl of 0, which JMS reads
-// as none, is left out if the next peer would expire the message. Any other ttl stays; see
-// [Header.LowerTTL]. The rest keeps its encoding, also addresses.
+// replaces the delay with its end time ([Forwarder.To]). Like [Stamp.Apply], it removes stale broker
+// properties, and nulls that would close the next peer's receivers: annotations for RabbitMQ, and the body
+// with Peer.NoNullBody. For RabbitMQ, a message without a body gets an empty one. A ttl of 0, which JMS reads
+// as none, is omitted if the next peer would expire the message. Any other ttl is kept; see [Header.LowerTTL].
+// The rest keeps its encoding, including addresses.
 //
 // On error, a *[WireError] or *[ValueError], it returns dst unchanged: for a malformed message or
-// delay, a relative delay without a creation-time, and a delay that is not over if the next peer
-// cannot delay. dst must not overlap msg. Without a delay, stale properties, such nulls or a
-// missing body it allocates only to grow dst.
+// delay, a relative delay without a creation-time, and a delay that has not elapsed if the next peer cannot
+// delay. dst must not overlap msg. Without a delay, stale properties, such nulls or a missing body it
+// allocates only to grow dst.
 func (f Forwarder) Append(dst, msg []byte, now time.Time) ([]byte, error) {
 	return f.appendFor(&f.To, dst, msg, now)
 }
@@ -186,14 +186,14 @@ func (f *Forwarder) setEmptyBody(m *RawMessage, b Body, footer []byte, annotatio
 }
 
 // Forward returns a message that forwards m now, by the rules of [Forwarder.Append]. It shares most
-// parts with m, which does not change and must still be settled. go-amqp does not tell an
-// amqp-value null from a missing body, so both become what [Body.Outgoing] returns for the
-// kind that the annotation or content-type tells, or else for a null text; with Peer.NoNullBody that
-// is no body, which reads as bytes. Other bodies stay as go-amqp decoded them, symbols as strings.
+// parts with m, which does not change and must still be settled. go-amqp does not distinguish an amqp-value
+// null from a missing body, so both become what [Body.Outgoing] returns for the kind that the annotation or
+// content-type indicates, or else for a null text; with Peer.NoNullBody that is no body, which reads as bytes.
+// Other bodies stay as go-amqp decoded them, symbols as strings.
 //
-// The error, a *[ValueError], is for a malformed header or delay, a relative delay without a
-// creation-time, a delay that is not over if the next peer cannot delay, a body of mixed sections, and
-// values that go-amqp cannot write; see [Stamp.Apply]. For the last, forward the bytes with Append.
+// Forward returns a *[ValueError] for a malformed header or delay, a relative delay without a creation-time, a
+// delay that has not elapsed if the next peer cannot delay, a body of mixed sections, and values that go-amqp
+// cannot write; see [Stamp.Apply]. In the last case, forward the bytes with Append.
 func (f Forwarder) Forward(m *amqp.Message, now time.Time) (*amqp.Message, error) {
 	return f.forwardFor(&f.To, m, now)
 }

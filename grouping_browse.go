@@ -9,12 +9,13 @@ import (
 )
 
 // MessagesAfter iterates in order over the waiting messages that follow message m, whose Ref is r,
-// or over all for the zero Ref. A browser resumes by passing the last pair that it got, even if that
-// message has left the queue; Compare must then still work on m. The queue can change at any time,
-// also in the loop. Messages that arrive or return before the point reached are not seen.
+// or over all for the zero Ref. A browser resumes by passing the last pair that it received, even if
+// that message has left the queue; Compare must then still work on m. The queue can change at any
+// time, even inside the loop. Messages that arrive or return before the current position are not
+// seen.
 //
 // Each message takes logarithmic time. The first call sorts the waiting messages into an index of up
-// to 12 bytes each. That is dropped after about as many changes without a call as there were
+// to 12 bytes each. The index is dropped after about as many changes without a call as there were
 // messages.
 func (g *Groups[M]) MessagesAfter(r Ref, m M) iter.Seq2[Ref, M] {
 	return func(yield func(Ref, M) bool) {

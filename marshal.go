@@ -31,8 +31,8 @@ func (k *DestinationKind) Set(text string) error {
 // Product, like [DeliveryMode.Set] but for flag.Func.
 func (p *Peer) Set(text string) error { return peerWords().set(p, "peer", text) }
 
-// Set reads a kind, "://" and a name, such as "topic://news", like [DeliveryMode.Set]. It drops a line end
-// after the name, which a value from a file often has.
+// Set reads a kind, "://" and a name, such as "topic://news", like [DeliveryMode.Set]. It drops a line
+// ending after the name, which a value from a file often has.
 func (d *Destination) Set(text string) error {
 	scheme, name, _ := strings.Cut(strings.TrimRight(text, "\r\n"), "://")
 	var kind DestinationKind
@@ -46,7 +46,7 @@ func (d *Destination) Set(text string) error {
 	return nil
 }
 
-// UnmarshalText reads the text of [DeliveryMode.Set], or any number, as in the key of a map.
+// UnmarshalText reads the text form used by [DeliveryMode.Set], or any number, as in a map key.
 func (m *DeliveryMode) UnmarshalText(text []byte) error {
 	return readNumberOrWords(text, m.Set, (*uint8)(m))
 }
@@ -56,7 +56,7 @@ func (m *DeliveryMode) UnmarshalJSON(data []byte) error {
 	return readJSON(data, m.UnmarshalText, (*uint8)(m))
 }
 
-// UnmarshalText reads the text of [DestinationKind.Set], or any number, as in the key of a map.
+// UnmarshalText reads the text form used by [DestinationKind.Set], or any number, as in a map key.
 func (k *DestinationKind) UnmarshalText(text []byte) error {
 	return readNumberOrWords(text, k.Set, (*uint8)(k))
 }
@@ -66,7 +66,7 @@ func (k *DestinationKind) UnmarshalJSON(data []byte) error {
 	return readJSON(data, k.UnmarshalText, (*uint8)(k))
 }
 
-// UnmarshalText reads the text of [Destination.Set].
+// UnmarshalText reads the text form used by [Destination.Set].
 func (d *Destination) UnmarshalText(text []byte) error {
 	if d == nil {
 		return errNilTarget()
@@ -79,7 +79,7 @@ func (d *Destination) UnmarshalJSON(data []byte) error {
 	return readJSON(data, d.UnmarshalText, (*plainDestination)(d))
 }
 
-// UnmarshalXML reads an element with the fields, or with the text of [Destination.Set].
+// UnmarshalXML reads an element with the fields, or with the text form used by [Destination.Set].
 func (d *Destination) UnmarshalXML(from *xml.Decoder, start xml.StartElement) error {
 	var element struct {
 		plainDestination
@@ -88,7 +88,7 @@ func (d *Destination) UnmarshalXML(from *xml.Decoder, start xml.StartElement) er
 	return readXML((*plainDestination)(d), &element.plainDestination, &element.xmlRest, d.Set, func() error { return from.DecodeElement(&element, &start) })
 }
 
-// UnmarshalText reads the text of [Peer.Set].
+// UnmarshalText reads the text form used by [Peer.Set].
 func (p *Peer) UnmarshalText(text []byte) error {
 	if p == nil {
 		return errNilTarget()
@@ -101,7 +101,7 @@ func (p *Peer) UnmarshalJSON(data []byte) error {
 	return readJSON(data, p.UnmarshalText, (*plainPeer)(p))
 }
 
-// UnmarshalXML reads an element with the fields, or with the text of [Peer.Set].
+// UnmarshalXML reads an element with the fields, or with the text form used by [Peer.Set].
 func (p *Peer) UnmarshalXML(from *xml.Decoder, start xml.StartElement) error {
 	var element struct {
 		plainPeer
@@ -299,8 +299,8 @@ type valueJSON struct {
 }
 
 // MarshalJSON shows the value with its AMQP type, as in {"Type":"int","Value":7}, or {} if it is
-// absent. In place of Value, one that JSON cannot express has Encoded, its AMQP encoding, and a
-// malformed one has Error. The JSON is for logs and reports: it does not load into a Value.
+// absent. In place of Value, a value that JSON cannot express has Encoded, its AMQP encoding, and a
+// malformed value has Error. The JSON is for logs and reports: it cannot be unmarshaled into a Value.
 func (v Value) MarshalJSON() ([]byte, error) {
 	if !v.exists {
 		return []byte("{}"), nil
@@ -327,7 +327,7 @@ func (v Value) MarshalJSON() ([]byte, error) {
 }
 
 // MarshalJSON shows the key with its type and its text, as in {"Type":"string","Value":"a"}, or {}
-// for no group. The JSON is for logs and reports: it does not load into a GroupKey.
+// for no group. The JSON is for logs and reports: it cannot be unmarshaled into a GroupKey.
 func (k GroupKey) MarshalJSON() ([]byte, error) {
 	if k.IsZero() {
 		return []byte("{}"), nil
@@ -345,7 +345,7 @@ const maxLogged = 256
 
 // LogValue returns the kind and the JMS header fields of the message for log/slog, and never its
 // body, properties or annotations. It omits absent fields, shows unreadable ones as "(unreadable)",
-// and cuts text after 256 bytes.
+// and truncates text after 256 bytes.
 func (v View) LogValue() slog.Value {
 	var attrs []slog.Attr
 	text := func(key, s string, err error) {
@@ -387,15 +387,15 @@ func (v View) LogValue() slog.Value {
 		slog.Int("delivery_count", int(v.DeliveryCount())))...)
 }
 
-// SelectorLiteral returns a value in the syntax of selectors, so that "p = " + literal selects just the
-// messages whose property p has that value. Use it for all input that becomes part of a selector. After
-// LIKE, % and _ are still wildcards.
+// SelectorLiteral returns a value in selector syntax, so that "p = " + literal selects just the messages
+// whose property p has that value. Use it for all input that becomes part of a selector. After LIKE, % and
+// _ are still wildcards.
 //
-// The value can be a string, bool, integer, float, uuid or time.Time, or a [Value] of one. The error, a
-// *[ValueError], is for other types, nil, invalid UTF-8, NaN, infinities and integers above 2^63-1.
+// The value can be a string, bool, integer, float, uuid or time.Time, or a [Value] of one. SelectorLiteral
+// returns a *[ValueError] for other types, nil, invalid UTF-8, NaN, infinities and integers above 2^63-1.
 //
-// A time becomes milliseconds since 1970, and a uuid a string. Artemis, Classic and Broker-J do not match those
-// with a property of AMQP's types timestamp and uuid, so the sender must write a long or a string.
+// A time becomes milliseconds since 1970, and a uuid a string. Artemis, Classic and Broker-J do not match these
+// literals against a property of AMQP type timestamp or uuid, so the sender must write a long or a string.
 func SelectorLiteral(value any) (string, error) {
 	const what = "selector literal"
 	v := ValueOf(what, value)
@@ -450,8 +450,8 @@ func (s *Selector) UnmarshalText(text []byte) error {
 	return err
 }
 
-// UnmarshalJSON parses a selector in a JSON string. Null leaves s as it is, and so does {}, which
-// earlier releases wrote for every selector.
+// UnmarshalJSON parses a selector in a JSON string. Null leaves s unchanged, and so does {}, which earlier
+// releases wrote for every selector.
 func (s *Selector) UnmarshalJSON(data []byte) error {
 	var object map[string]json.RawMessage
 	if json.Unmarshal(data, &object) == nil && len(object) == 0 {

@@ -272,7 +272,7 @@ func (v View) Property(name string) Value {
 	return v.ApplicationProperty(name)
 }
 
-// ApplicationProperty returns an application property, even with the name of a field.
+// ApplicationProperty returns an application property, even if it has the same name as a field.
 func (v View) ApplicationProperty(name string) Value {
 	if v.raw == nil {
 		p, ok := v.message().ApplicationProperties[name]
@@ -293,8 +293,8 @@ func applicationProperty(name string, p any, exists bool) Value {
 	return v
 }
 
-// ApplicationProperties iterates over all application properties, including those with names of
-// fields. For an encoded message it keeps their order and yields duplicates; a malformed section
+// ApplicationProperties iterates over all application properties, including those with the same name
+// as a field. For an encoded message it keeps their order and yields duplicates; a malformed section
 // ends with a Value without a name that returns the error.
 func (v View) ApplicationProperties() iter.Seq2[string, Value] {
 	return func(yield func(string, Value) bool) {
@@ -339,9 +339,9 @@ func (v View) PropertyNames() ([]string, error) {
 	}), nil
 }
 
-// CheckPropertyName returns an error, a *[ValueError], unless name is a valid name of a JMS
-// property: a Java identifier with characters up to U+FFFF, and not one of the upper-case words
-// NULL, TRUE, FALSE, NOT, AND, OR, BETWEEN, LIKE, IN, IS and ESCAPE [jms 3.8.1.1].
+// CheckPropertyName returns an error, a *[ValueError], unless name is a valid JMS property name: a
+// Java identifier with characters up to U+FFFF, and not one of the upper-case words NULL, TRUE,
+// FALSE, NOT, AND, OR, BETWEEN, LIKE, IN, IS and ESCAPE [jms 3.8.1.1].
 func CheckPropertyName(name string) error {
 	wrong := func(why string) error {
 		return &ValueError{What: "property", Value: quote(name), Err: errors.New(why)}
@@ -371,8 +371,8 @@ const (
 
 // EscapePropertyName replaces "-" by _HYPHEN_ and "." by _DOT_, because Qpid JMS hides names that
 // are not Java identifiers. A name that contains these words is an error, a *[ValueError], as
-// [UnescapePropertyName] could not restore it. Other characters stay, so check the result with
-// [CheckPropertyName] if a name can have them.
+// [UnescapePropertyName] could not restore it. Other characters are unchanged, so check the result
+// with [CheckPropertyName] if a name can contain them.
 func EscapePropertyName(name string) (string, error) {
 	escaped := strings.ReplaceAll(strings.ReplaceAll(name, "-", escapedHyphen), ".", escapedDot)
 	if UnescapePropertyName(escaped) != name {

@@ -21,15 +21,15 @@ type ResendOptions struct {
 	// NoExpiration removes the message's expiration. TimeToLive must then be 0.
 	NoExpiration bool
 
-	// MessageID replaces the message's id, unless it is zero. Whatever drops duplicates by id also drops a
+	// MessageID replaces the message's id, unless it is zero. Anything that deduplicates by id also drops a
 	// retry that keeps its id: Service Bus with duplicate detection, an OpenWire consumer with failover:, or
-	// your own handler. [NewID] cures that, but a requester that waits for its own id needs the old one.
-	// A new id also removes the properties __HDR_*, in which Artemis keeps the id of an OpenWire message.
+	// your own handler. [NewID] fixes that, but a requester that waits for its own id needs the old one. A new
+	// id also removes the __HDR_* properties, in which Artemis keeps the id of an OpenWire message.
 	MessageID ID
 
-	// Properties are set, or removed if the value is nil. They have the types that [Client.Send] takes, and
-	// apply after all that Resend removes, so you can set a new _AMQ_DUPL_ID. A name that stands for a field
-	// or a schedule, such as JMSXGroupID or AMQ_SCHEDULED_DELAY, is an error.
+	// Properties are set, or removed if the value is nil. They have the types that [Client.Send] accepts, and
+	// are applied after Resend's own removals, so you can set a new _AMQ_DUPL_ID. A name that stands for a
+	// field or a schedule, such as JMSXGroupID or AMQ_SCHEDULED_DELAY, is an error.
 	Properties []Entry
 }
 

@@ -12,21 +12,21 @@ import (
 )
 
 // Parts returns the whole message, read in one pass: what its producer set, and what its application
-// set. It is the inverse of [Editor.Append]. The error is that of a malformed field, property,
-// annotation or body; the other methods still read the rest.
+// set. It is the inverse of [Editor.Append]. The error reports a malformed field, property, annotation or body; the
+// other methods still read the rest.
 //
 // A property or annotation of a JMS type is a plain Go value. One of another type, or with a name
 // that an [Editor] would refuse, is a [Value]; [ValueOf] reads both. Bytes and Values can alias the
-// message. The strings of an encoded message share one allocation: clone one that you keep for long.
-// If the consumer's Peer cannot write the message's delay, that of the Stamp has a form that can.
-// Delivery annotations, the footer, and annotations whose key is not a symbol are left out;
-// so are an empty content-type or content-encoding, an expiry time of 0, and a delivery time before the timestamp.
+// message. The strings of an encoded message share one allocation: clone one that you keep for a long time. If the
+// consumer's Peer cannot write the message's delay, the Stamp's Peer has a delay form that can. Delivery
+// annotations, the footer, and annotations whose key is not a symbol are omitted; so are an empty content-type or
+// content-encoding, an expiry time of 0, and a delivery time before the timestamp.
 //
-// In a body's map, keys that are symbols become strings, and a key that Go cannot hash is an error. Append leaves out a
-// ttl of 0 for a broker that would expire the message, and refuses a delay beside the property AMQ_SCHEDULED_DELAY.
+// In a body's map, keys that are symbols become strings, and a key that Go cannot hash is an error. Append omits a ttl
+// of 0 for a broker that would expire the message, and refuses a delay combined with the AMQ_SCHEDULED_DELAY property.
 //
-// The Message keeps what brokers route and deduplicate by, such as Artemis's _AMQ_DUPL_ID. To pass a
-// message on to another destination, use [Client.Resend], which removes that. If you make several
+// The Message keeps the values that brokers use for routing and deduplication, such as Artemis's _AMQ_DUPL_ID. To
+// pass a message on to another destination, use [Client.Resend], which removes those values. If you make several
 // messages from the parts, give each a new Stamp, or a consumer may drop them as duplicates.
 func (v View) Parts() (s Stamp, m Message, err error) {
 	from := v.from()

@@ -10,8 +10,8 @@ import (
 	"github.com/amqpjms/amqpjms"
 )
 
-// A Broker is a message broker in memory. Make one with [NewBroker]. Brokers share nothing, and their
-// methods are safe for concurrent use, also in handlers.
+// A Broker is an in-memory message broker. Create one with [NewBroker]. Brokers share nothing, and their
+// methods are safe for concurrent use, including from handlers.
 type Broker struct {
 	// mu guards the whole broker, with its connections, links and queues. Each change runs on the
 	// goroutine that causes it, never blocks, starts with lock and ends with unlock.
@@ -37,7 +37,7 @@ var (
 	errOutage = errors.New("amqpjmstest: the network is down")
 )
 
-// NewBroker returns a broker without messages. Call [Broker.Close] when the test ends.
+// NewBroker returns an empty broker. Call [Broker.Close] when the test ends.
 func NewBroker() *Broker { return new(Broker) }
 
 // lock takes the broker's lock. The first call prepares the broker, so that the zero Broker works.
@@ -53,8 +53,8 @@ func (b *Broker) lock() {
 }
 
 // Options returns new options that connect a Client to b, whatever its amqp:// URL. Only DialContext
-// is set, so you can set any other field, or copy that one to options of your own. The socket from
-// DialContext also serves other AMQP clients, such as a connection from amqp.NewConn.
+// is set, so you can set any other field, or copy DialContext to your own options. The socket from
+// DialContext also works with other AMQP clients, such as a connection from amqp.NewConn.
 func (b *Broker) Options() *amqpjms.ClientOptions {
 	return &amqpjms.ClientOptions{DialContext: b.dial}
 }
@@ -71,9 +71,9 @@ func (b *Broker) dial(_ context.Context, network, _ string) (net.Conn, error) {
 	return b.newConnection().socket, nil
 }
 
-// Messages returns the messages of a queue that are not yet accepted, in the order of the queue. Delayed
-// ones are among them, and so are those that consumers hold. What a transaction sends or accepts counts
-// from its commit. The Views are copies, like those that a handler gets.
+// Messages returns the messages of a queue that are not yet accepted, in queue order. They include
+// delayed messages and messages that consumers hold. Messages that a transaction sends or accepts affect
+// the result only after the commit. The Views are copies, like those that a handler receives.
 //
 // The result is empty for a queue that was never used, and for a topic.
 func (b *Broker) Messages(queue amqpjms.Destination) []amqpjms.View {
@@ -90,8 +90,8 @@ func (b *Broker) Messages(queue amqpjms.Destination) []amqpjms.View {
 	return views
 }
 
-// Close cuts every connection, and refuses new ones. Clients keep trying to reconnect until they are
-// closed too. [Broker.Messages] still works, and further calls of Close do nothing.
+// Close drops every connection and refuses new ones. Clients keep trying to reconnect until they are
+// closed too. [Broker.Messages] still works, and further calls to Close do nothing.
 func (b *Broker) Close() {
 	b.lock()
 	b.closed = true

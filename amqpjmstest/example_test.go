@@ -26,7 +26,7 @@ func newOrder(article string, quantity int) *amqpjms.Message {
 	return m
 }
 
-// A test sends two orders, lets the handler work, and finds the bad one among the dead letters.
+// A test sends two orders, runs the handler, and finds the bad order in the dead-letter queue.
 func Example() {
 	ctx := context.Background()
 	broker := amqpjmstest.NewBroker()
@@ -55,7 +55,7 @@ func Example() {
 	// rejected: pears
 }
 
-// The connection is lost while a handler runs, so it gets its message a second time.
+// The connection drops while a handler is running, so the message is redelivered.
 func ExampleBroker_Cut() {
 	ctx := context.Background()
 	broker := amqpjmstest.NewBroker()

@@ -10,21 +10,22 @@ import (
 	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
 )
 
-// A Fault is a way in which a queue or topic fails; see [Broker.Fail]. The zero Fault is none.
+// A Fault is a way in which a queue or topic fails; see [Broker.Fail]. The zero Fault means no fault.
 type Fault int
 
 const (
-	// Missing refuses links to the destination with amqp:not-found, and closes those that exist.
-	// A send fails with [amqpjms.ErrNotSent]. A new Consume returns the error, and one that
-	// is running keeps trying to attach.
+	// Missing refuses links to the destination with amqp:not-found, and closes existing links. A send
+	// fails with [amqpjms.ErrNotSent]. A new Consume returns the error, and one that is running keeps
+	// trying to attach.
 	Missing Fault = iota + 1
 
 	// Refusing rejects messages for the destination with amqp:resource-limit-exceeded. A send
-	// fails with [amqpjms.ErrNotSent] and [amqpjms.ErrNotAccepted]. Consumers go on.
+	// fails with [amqpjms.ErrNotSent] and [amqpjms.ErrNotAccepted]. Consumers keep running.
 	Refusing
 
-	// Full takes the credit of the destination's senders, and gives them none. A send waits, and
-	// fails with [amqpjms.ErrNotSent] if its context ends first. Consumers go on, but make no room.
+	// Full applies backpressure: it revokes the credit of the destination's senders, and issues no more.
+	// A send waits, and fails with [amqpjms.ErrNotSent] if its context ends first. Consumers keep
+	// running, but do not free up space.
 	Full
 )
 
@@ -34,12 +35,12 @@ type failure struct {
 	fault Fault
 }
 
-// Fail gives a queue or topic a fault until mend is called. The destination need not exist yet, and it
-// keeps its messages and durable subscriptions. Fail returns when the Clients know of the fault, so it
-// applies to every later send.
+// Fail injects a fault into a queue or topic until mend is called. The destination need not exist yet,
+// and it keeps its messages and durable subscriptions. Fail returns when the Clients know of the fault,
+// so it applies to every later send.
 //
-// Faults can overlap, and each lasts until its own mend. Further calls of mend do nothing, and so does
-// Fail for a Fault that is none of the three. A destination of no kind is a queue.
+// Faults can overlap, and each lasts until its own mend is called. Further calls to mend do nothing. Fail
+// ignores any Fault other than Missing, Refusing and Full. A destination without a kind is a queue.
 func (b *Broker) Fail(d amqpjms.Destination, f Fault) (mend func()) {
 	b.lock()
 	failed := failure{nodeOf(d), f}
@@ -115,11 +116,13 @@ func (b *Broker) checkFaults(d amqpjms.Destination) error {
 	return refusal{"amqp:resource-limit-exceeded", d.String() + " refuses messages"}
 }
 
-// Outage makes the network fail until end is called. Connections break as in [Broker.Cut], but clients
-// read EOF without a close, and dialing fails. The queues and durable subscriptions keep all messages.
-// Dial returns an error. Clients that are running keep trying to reconnect, and a send waits for that.
+// Outage makes the network fail until end is called. Connections drop as in [Broker.Cut], but clients
+// read EOF without a close frame, and dialing fails. The queues and durable subscriptions keep all
+// messages. Dial returns an error. Running Clients keep trying to reconnect, and a send waits for the
+// reconnect.
 //
-// Outages can overlap, and the network returns with the end of the last. Further calls of end do nothing.
+// Outages can overlap, and the network recovers when the last outage ends. Further calls to end do
+// nothing.
 func (b *Broker) Outage() (end func()) {
 	b.lock()
 	b.outages++
@@ -132,13 +135,14 @@ func (b *Broker) Outage() (end func()) {
 	})
 }
 
-// Cut ends every connection. Answers on their way are lost, open transactions roll back, temporary
-// destinations end, and the messages that consumers hold return to their queues. Clients reconnect by
-// themselves. Cut returns when they have closed their ends, so a later Send never has an unknown outcome
-// because of it.
+// Cut drops every connection. Responses in flight are lost, open transactions roll back, temporary
+// destinations are deleted, and the messages that consumers hold return to their queues. Clients
+// reconnect automatically. Cut returns when they have closed their ends, so a later Send never has an
+// unknown outcome because of Cut.
 //
-// Unlike a network that fails, Cut sends a close, which tells a Client that its messages are back. So
-// UntilEmpty can end at once, where after a real fault it may wait 75 s. [Broker.Outage] is that fault.
+// Unlike a network failure, Cut sends a close frame, which tells a Client that its messages are back in
+// their queues. So UntilEmpty can finish immediately, whereas after a real failure it may wait 75 s.
+// [Broker.Outage] simulates such a failure.
 func (b *Broker) Cut() {
 	b.disconnect(refusal{"amqp:connection:forced", "amqpjmstest: the connection was cut"})
 }
@@ -174,8 +178,8 @@ func (b *Broker) awaitClients(noticed func() bool) {
 }
 
 // SetDeliveryLimit sets how many deliveries of a message may fail before it moves to the queue "DLQ". The
-// limit is 10 at first, and 0 or less means none. It applies to all queues and subscriptions except DLQ,
-// from the next failure of each message.
+// limit is 10 by default, and 0 or less means no limit. It applies to all queues and subscriptions except
+// DLQ, starting with each message's next failure.
 func (b *Broker) SetDeliveryLimit(n int) {
 	b.lock()
 	defer b.unlock()

@@ -7,9 +7,10 @@ import (
 	"github.com/amqpjms/amqpjms"
 )
 
-// View returns m as a handler gets it from a Client, after its first delivery from the queue "test". It
-// has the id, timestamp and defaults of a zero [amqpjms.Producer], and its field Message is nil, as in
-// every View from a Client. The error is that of [amqpjms.Client.Send] for a nil or invalid message.
+// View returns m as a handler receives it from a Client, after its first delivery from the queue
+// "test". The View has the id, timestamp and defaults of a zero [amqpjms.Producer], and its Message
+// field is nil, as in every View from a Client. For a nil or invalid message, View returns the same
+// error as [amqpjms.Client.Send].
 func View(m *amqpjms.Message) (amqpjms.View, error) {
 	b := NewBroker()
 	defer b.Close()
