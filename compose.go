@@ -14,7 +14,7 @@ type Message struct {
 	ReplyTo        Destination // JMSReplyTo
 	Type           Opt[string] // JMSType
 	GroupID        Opt[string] // JMSXGroupID
-	GroupSeq       Opt[int32]  // JMSXGroupSeq
+	GroupSeq       Opt[int32]  // JMSXGroupSeq; count from 1, as JMS does, or ActiveMQ Classic can reorder the group
 	ReplyToGroupID Opt[string] // JMS_AMQP_REPLY_TO_GROUP_ID
 	TTL            Opt[uint32] // JMS_AMQP_TTL: replaces the stamp's ttl; 0 removes it
 	Body           Body

@@ -4,8 +4,10 @@ package amqpjms_test
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/amqpjms/amqpjms"
 	"github.com/stretchr/testify/require"
@@ -56,6 +58,31 @@ func TestSkippingDuplicatesInATransaction(t *testing.T) {
 			})
 		})
 	}
+}
+
+// ExampleClient_Consume_outOfOrder shows the handler that the manual recommends instead.
+func TestFailingAnEarlyMessageStopsItsGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, client := startBroker(t)
+		events := amqpjms.Queue.Named("events")
+		sendNumbered(client, events, "reordered", 1, 3, 2, 3, 4)
+		sendNumbered(client, events, "in order", 1, 2, 3, 4)
+
+		last := map[string]int32{}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		require.NoError(t, client.Consume(ctx, amqpjms.Consumer{Destination: events}, nil, func(_ context.Context, v amqpjms.View) error {
+			groupID, _ := v.GroupID()
+			groupSeq, _ := v.GroupSeq()
+			id, seq := groupID.Or(""), groupSeq.Or(0)
+			if seq > last[id]+1 {
+				return errors.New("too early")
+			}
+			last[id] = max(last[id], seq)
+			return nil
+		}))
+		require.Equal(t, map[string]int32{"reordered": 1, "in order": 4}, last)
+	})
 }
 
 // The keys are those of OpenTelemetry's B3 propagator for Go, and Java's names those of its B3Propagator.

@@ -225,6 +225,8 @@ func (e Editor) SetCorrelationID(m *amqp.Message, id ID) {
 }
 
 // SetGroup sets JMSXGroupID and JMSXGroupSeq, or removes them if unset. Invalid UTF-8 is an error.
+// Count seq from 1, as JMS does. ActiveMQ Classic picks a new consumer at 1, which can reorder a group
+// that starts at 0.
 func (e Editor) SetGroup(m *amqp.Message, id Opt[string], seq Opt[int32]) error {
 	return editText(m, "group id", id, func(p *amqp.MessageProperties, text *string) {
 		p.GroupID, p.GroupSequence = text, groupSequence(seq).pointer()
