@@ -5,9 +5,6 @@ package interop
 import (
 	"context"
 	"errors"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -110,14 +107,14 @@ func TestClientWaitsForFullQueue(t *testing.T) {
 
 // RabbitMQ takes back the session window, and ends a session that goes on.
 func TestClientWaitsForMemoryAlarm(t *testing.T) {
-	server, rabbitmqctl := controlledRabbitMQ(t)
+	server := installedRabbitMQ().own(t)
 	admin := installedRabbitMQ().dial(t, server.hostPort)
 	c := admin.distantService(t)
 	floods := []*flood{c.flood(t, admin.queue(t, "small"), 1000, 0), c.flood(t, admin.queue(t, "several-frames"), 140_000, 200*time.Millisecond)}
 	for _, f := range floods {
 		f.awaitMore(t, 0)
 	}
-	rabbitmqctl("set_vm_memory_high_watermark", "0")
+	server.shell(t, "rabbitmqctl set_vm_memory_high_watermark 0")
 	var sent []int64
 	for _, f := range floods {
 		sent = append(sent, f.awaitStandstill(t, f.sent.Load()+100_000))
@@ -127,28 +124,10 @@ func TestClientWaitsForMemoryAlarm(t *testing.T) {
 	assert.GreaterOrEqual(t, c.Status().Blocked, time.Second)
 	assert.NoError(t, c.Status().Err)
 
-	rabbitmqctl("set_vm_memory_high_watermark", "0.6")
+	server.shell(t, "rabbitmqctl set_vm_memory_high_watermark 0.6")
 	for i, f := range floods {
 		f.awaitMore(t, sent[i]+100)
 		f.stop(t)
-	}
-}
-
-// controlledRabbitMQ starts the installed RabbitMQ for one test, and returns its rabbitmqctl too.
-func controlledRabbitMQ(t *testing.T) (*server, func(args ...string)) {
-	dir, epmdPort := t.TempDir(), ""
-	path := "PATH=" + filepath.Join(cache(t), "rabbitmq", "bin") + string(os.PathListSeparator) + os.Getenv("PATH")
-	s := rabbitServer(t, func(ports ...string) *exec.Cmd {
-		epmdPort = ports[2]
-		return exec.Command("env", append([]string{path, "./rabbitmq.sh", dir}, ports...)...)
-	})
-	s.process = s.launch(t)
-	return s, func(args ...string) {
-		out, err := exec.CommandContext(limitedTo(t, startLimit), "env", append([]string{
-			path, "LANG=C.UTF-8", "HOME=" + dir, "ERL_EPMD_ADDRESS=127.0.0.1", "ERL_EPMD_PORT=" + epmdPort,
-			"RABBITMQ_CTL_ERL_ARGS=-kernel inet_dist_use_interface {127,0,0,1}", "rabbitmqctl", "--longnames", "--node", "interop@127.0.0.1",
-		}, args...)...).CombinedOutput()
-		require.NoError(t, err, "%s", out)
 	}
 }
 

@@ -118,7 +118,7 @@ func acceptAll(context.Context, amqpjms.View) error { return nil }
 func (s service) start(t *testing.T, from amqpjms.Consumer, o amqpjms.ConsumeOptions, handle func(context.Context, amqpjms.View) error) *mailbox {
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	in := &mailbox{views: make(chan amqpjms.View, 5000), stop: func() { cancel(); running.Wait() }}
+	in := &mailbox{views: make(chan amqpjms.View, 10_000), stop: func() { cancel(); running.Wait() }}
 	o.Attached = func() { in.attaches.Add(1) }
 	running.Go(func() {
 		assert.NoError(t, s.Consume(ctx, from, &o, func(ctx context.Context, v amqpjms.View) error {

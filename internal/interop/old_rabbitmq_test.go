@@ -31,9 +31,7 @@ func rabbitMQ3() broker {
 			require.NoError(t, err, "micromamba installs RabbitMQ 3: %s", out)
 		}
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "enabled_plugins"), []byte("[rabbitmq_amqp1_0].\n"), 0o600))
-		return rabbitServer(t, func(ports ...string) *exec.Cmd {
-			return commandFrom(programs, append([]string{"./rabbitmq.sh", dir}, ports...)...)
-		})
+		return rabbitFrom(t, programs, dir)
 	}
 	return b
 }

@@ -24,7 +24,12 @@ func versionOf(product, usual string) string {
 
 // javaTarget returns the directory with the classes and jars for a Java main class.
 func javaTarget(class string) string {
-	product := map[string]string{"EmbeddedActiveMQ": "classic", "EmbeddedArtemis": "artemis", "EmbeddedBrokerJ": "brokerj", "JmsApp": "jms"}[class]
+	product := map[string]string{
+		"EmbeddedActiveMQ": "classic", "ConfiguredActiveMQ": "classic",
+		"EmbeddedArtemis": "artemis", "ConfiguredArtemis": "artemis",
+		"EmbeddedBrokerJ": "brokerj", "ConfiguredBrokerJ": "brokerj",
+		"JmsApp": "jms",
+	}[class]
 	if version := versionOf(product, ""); version != "" {
 		return filepath.Join("java", "target", "old", product+"-"+version)
 	}

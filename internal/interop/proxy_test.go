@@ -149,6 +149,15 @@ func (p *faultProxy) resetClients(noticedAfter time.Duration) {
 	})
 }
 
+// cutHalfOpen lets the broker notice an earlier resetClients now.
+func (p *faultProxy) cutHalfOpen() {
+	p.each(func(c *proxied) {
+		if c.halfOpen.Load() {
+			c.close()
+		}
+	})
+}
+
 // idle reports whether no connection is open.
 func (p *faultProxy) idle() bool {
 	p.mu.Lock()

@@ -69,13 +69,29 @@ func debianRabbitMQ(t testing.TB, suite string) *server {
 // installedRabbitMQ is the rabbitmq-server that .ci/install puts in the cache, or else that of PATH.
 func installedRabbitMQ() broker {
 	b := rabbitMQ("4.2", "")
-	b.configure = func(t testing.TB) *server {
-		dir := t.TempDir()
-		return rabbitServer(t, func(ports ...string) *exec.Cmd {
-			return rabbitCommand(t, append([]string{"./rabbitmq.sh", dir}, ports...)...)
-		})
-	}
+	b.configure = func(t testing.TB) *server { return rabbitFrom(t, filepath.Join(cache(t), "rabbitmq"), t.TempDir()) }
 	return b
+}
+
+// rabbitFrom configures the RabbitMQ that is installed in programs, with its files in dir.
+func rabbitFrom(t testing.TB, programs, dir string) *server {
+	var epmdPort string
+	s := rabbitServer(t, func(ports ...string) *exec.Cmd {
+		epmdPort = ports[2]
+		return commandFrom(programs, append([]string{"./rabbitmq.sh", dir}, ports...)...)
+	})
+	s.shell = func(t testing.TB, script string) string {
+		t.Helper()
+		p := startPeer(t, script, commandFrom(programs,
+			"LANG=C.UTF-8", "HOME="+dir, "ERL_EPMD_ADDRESS=127.0.0.1", "ERL_EPMD_PORT="+epmdPort,
+			"RABBITMQ_CTL_ERL_ARGS=-kernel inet_dist_use_interface {127,0,0,1}",
+			"sh", "-ec", `rabbitmqctl() { command rabbitmqctl --longnames --node interop@127.0.0.1 "$@"; }; `+script))
+		if err := p.finish(startLimit); err != nil {
+			t.Fatal(err)
+		}
+		return p.log.tail()
+	}
+	return s
 }
 
 // rabbitCommand returns a command that finds the programs of installedRabbitMQ. As for env(1), the

@@ -27,6 +27,9 @@ type server struct {
 
 	launch  func(t testing.TB) *peer // returns when the broker listens
 	process *peer
+
+	// shell runs a script whose rabbitmqctl controls this broker, and returns its output. Only rabbitFrom sets it.
+	shell func(t testing.TB, script string) string
 }
 
 // kill ends the broker as a crash would. RabbitMQ loses a quorum queue that was declared a moment

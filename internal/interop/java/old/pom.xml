@@ -21,6 +21,7 @@
         <dependency><groupId>org.apache.activemq</groupId><artifactId>activemq-amqp</artifactId><version>${release}</version></dependency>
         <dependency><groupId>org.apache.activemq</groupId><artifactId>activemq-kahadb-store</artifactId><version>${release}</version></dependency>
         <dependency><groupId>org.apache.activemq</groupId><artifactId>activemq-stomp</artifactId><version>${release}</version></dependency>
+        <dependency><groupId>org.apache.activemq</groupId><artifactId>activemq-spring</artifactId><version>${release}</version></dependency>
       </dependencies>
     </profile>
     <profile>

@@ -19,6 +19,11 @@ public final class EmbeddedBrokerJ {
 
     /** Runs a broker with the configuration in a resource. Its directory for data may be null. */
     static void run(int port, String resource, String data) throws Exception {
+        run(port, resource, data, "Memory");
+    }
+
+    /** With the store "JSON", the resource only supplies the first config.json in the directory. */
+    static void run(int port, String resource, String data, String store) throws Exception {
         setProperties(port);
         if (data != null) {
             System.setProperty("qpid.work_dir", data);
@@ -26,7 +31,7 @@ public final class EmbeddedBrokerJ {
         }
         URL configuration = EmbeddedBrokerJ.class.getResource(resource);
         new SystemLauncher().startup(Map.of(
-                "type", "Memory",
+                "type", store,
                 "initialConfigurationLocation", configuration.toExternalForm(),
                 "startupLoggedToSystemOut", true));
 

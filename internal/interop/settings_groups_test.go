@@ -1,0 +1,197 @@
+//go:build interop
+
+// This file has the scenarios that show whether a broker's settings keep groups in order and moving.
+
+package interop
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// A groupLog records the order in which all replicas together handle each group.
+type groupLog struct {
+	fails func(group string, seq int32) bool // says whether this attempt fails
+
+	arrived, handled atomic.Int64 // handled does not count duplicates
+
+	mu   sync.Mutex
+	seqs map[string][]int32
+}
+
+func newGroupLog(fails func(group string, seq int32) bool) *groupLog {
+	return &groupLog{fails: fails, seqs: map[string][]int32{}}
+}
+
+func (l *groupLog) handle(_ context.Context, v amqpjms.View) error {
+	group, seq := must(v.GroupID()).Or(""), must(v.GroupSeq()).Or(0)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.fails(group, seq) {
+		return errors.New("not yet")
+	}
+	if !slices.Contains(l.seqs[group], seq) {
+		l.seqs[group] = append(l.seqs[group], seq)
+		l.handled.Add(1)
+	}
+	return nil
+}
+
+// replica consumes until the test ends, and returns once it is attached.
+func (l *groupLog) replica(t *testing.T, s service, q node, o amqpjms.ConsumeOptions) *mailbox {
+	t.Helper()
+	o.Handlers = 4
+	o.Key = func(v amqpjms.View) (amqpjms.GroupKey, error) {
+		l.arrived.Add(1)
+		return amqpjms.GroupKeyFrom(v.Property("JMSXGroupID"))
+	}
+	return s.start(t, q.consumer(), o, l.handle).attached(t, 1)
+}
+
+// reordered waits until n messages are handled, and returns the number of groups that were out of order.
+func (l *groupLog) reordered(t *testing.T, n int) (groups int) {
+	t.Helper()
+	awaitCount(t, &l.handled, n)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, seqs := range l.seqs {
+		if !slices.IsSorted(seqs) {
+			groups++
+		}
+	}
+	return groups
+}
+
+func awaitCount(t *testing.T, count *atomic.Int64, n int) {
+	t.Helper()
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		assert.GreaterOrEqual(t, count.Load(), int64(n))
+	}, 12*patience, 5*time.Millisecond)
+}
+
+// silence is how long a test watches for something that must not happen.
+const silence = 3 * time.Second
+
+func inGroup(group string, seq int32) *amqpjms.Message {
+	return &amqpjms.Message{GroupID: amqpjms.Some(group), GroupSeq: amqpjms.Some(seq)}
+}
+
+// sendRound sends message number seq of each of the groups prefix0, prefix1 and so on.
+func (s service) sendRound(t *testing.T, q node, prefix string, groups int, seq int32) {
+	t.Helper()
+	ms := make([]*amqpjms.Message, groups)
+	for i := range ms {
+		ms[i] = inGroup(fmt.Sprint(prefix, i), seq)
+	}
+	for chunk := range slices.Chunk(ms, 500) {
+		s.sendAll(t, q, chunk)
+	}
+}
+
+// requireOrderAcrossReplicas gives two replicas 3,000 groups. Some messages keep failing until their successors are sent.
+func (c *client) requireOrderAcrossReplicas(t *testing.T, q node) {
+	const failing, healthy = 20, 2980
+	var recovered atomic.Bool
+	l := newGroupLog(func(group string, seq int32) bool { return group[0] == 'f' && seq == 1 && !recovered.Load() })
+	producer := c.service(t)
+	for range 2 {
+		l.replica(t, c.service(t), q, amqpjms.ConsumeOptions{})
+	}
+	for seq := int32(1); seq <= 2; seq++ {
+		producer.sendRound(t, q, "failing", failing, seq)
+		producer.sendRound(t, q, "healthy", healthy, seq)
+	}
+	awaitCount(t, &l.handled, 2*healthy)
+	recovered.Store(true)
+	require.Zero(t, l.reordered(t, 2*(failing+healthy)))
+}
+
+// retriedGroups is the number of groups that a scenario tries to reorder.
+const retriedGroups = 10
+
+// reordersDuringRetry lets one replica retry the first messages of some groups while other groups pass. Then a second
+// replica joins, and the next messages are sent. It reports whether any of them overtakes.
+func (c *client) reordersDuringRetry(t *testing.T, q node, others int, firstSeq int32) bool {
+	var recovered atomic.Bool
+	l := newGroupLog(func(group string, seq int32) bool { return group[0] == 'f' && seq == firstSeq && !recovered.Load() })
+	producer := c.service(t)
+	l.replica(t, c.service(t), q, amqpjms.ConsumeOptions{})
+	producer.sendRound(t, q, "failing", retriedGroups, firstSeq)
+	producer.sendRound(t, q, "healthy", others, 1)
+	awaitCount(t, &l.arrived, retriedGroups+others)
+
+	second := c.service(t)
+	l.replica(t, second, q, amqpjms.ConsumeOptions{})
+	second.sendRound(t, q, "failing", retriedGroups, firstSeq+1)
+	awaitCount(t, &l.arrived, 2*retriedGroups+others)
+	require.Eventually(t, func() bool { return second.Status().Consumers[0].Held == 0 }, patience, time.Millisecond)
+	recovered.Store(true)
+	return l.reordered(t, 2*retriedGroups+others) > 0
+}
+
+// checkOrderAfterReconnect drops the connection of the only consumer while it retries a message. The consumer
+// reconnects, and the group's next message is sent, before the broker notices.
+func (c *client) checkOrderAfterReconnect(t *testing.T, q node, wantOrder bool) {
+	var recovered atomic.Bool
+	l := newGroupLog(func(_ string, seq int32) bool { return seq == 1 && !recovered.Load() })
+	s, proxy := c.serviceBehind(t, withoutTaps)
+	in := l.replica(t, s, q, amqpjms.ConsumeOptions{})
+	s.sendRound(t, q, "group", 1, 1)
+	in.next(t)
+	proxy.resetClients(time.Hour)
+	in.attached(t, 2)
+	recovered.Store(true)
+	s.sendRound(t, q, "group", 1, 2)
+	if wantOrder {
+		time.Sleep(silence)
+	} else {
+		awaitCount(t, &l.handled, 1)
+	}
+	proxy.cutHalfOpen()
+	require.Equal(t, wantOrder, l.reordered(t, 2) == 0)
+}
+
+// checkBacklogOfOneGroup shows that a failing group with this backlog blocks both replicas, and that each of the
+// manual's workarounds lets other groups pass.
+func (c *client) checkBacklogOfOneGroup(t *testing.T, backlog int) {
+	const others = 100
+	for _, test := range []struct {
+		name    string
+		options amqpjms.ConsumeOptions
+		want    int // handled messages
+	}{
+		{"default", amqpjms.ConsumeOptions{}, 0},
+		{"Held", amqpjms.ConsumeOptions{Held: backlog + others}, others},
+		{"Attempts", amqpjms.ConsumeOptions{Attempts: 5}, backlog - 1 + others},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			q, producer := c.queue(t, "backlog-"+test.name), c.service(t)
+			l := newGroupLog(func(group string, seq int32) bool { return group == "failing" && seq == 1 })
+			for range 2 {
+				l.replica(t, c.service(t), q, test.options)
+			}
+			ms := make([]*amqpjms.Message, backlog)
+			for i := range ms {
+				ms[i] = inGroup("failing", int32(i+1))
+			}
+			producer.sendAll(t, q, ms)
+			producer.sendRound(t, q, "healthy", others, 1)
+			if test.want == 0 {
+				awaitCount(t, &l.arrived, 256) // the window is full
+				time.Sleep(silence)
+			}
+			require.Zero(t, l.reordered(t, test.want))
+			require.EqualValues(t, test.want, l.handled.Load())
+		})
+	}
+}

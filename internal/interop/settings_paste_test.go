@@ -1,0 +1,131 @@
+//go:build interop
+
+// This file starts brokers with the blocks of settings in the manual.
+
+package interop
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/require"
+)
+
+// manualBlock returns the first code block below a heading of the manual.
+func manualBlock(t *testing.T, page, heading string) string {
+	t.Helper()
+	text := strings.ReplaceAll(string(must(os.ReadFile("../../docs/"+page))), "\r\n", "\n")
+	match := regexp.MustCompile("(?s)# " + heading + "\n.*?```\\w+\n(.*?)```").FindStringSubmatch(text)
+	require.NotNil(t, match, "%s has no block below %q", page, heading)
+	return match[1]
+}
+
+func recommended(t *testing.T, page string) string {
+	t.Helper()
+	return manualBlock(t, page, "Recommended settings")
+}
+
+// A configured is a client of a broker that one test has started from the broker's own files.
+type configured struct {
+	*client
+	server *server
+	path   string // of the XML file, or of Broker-J's work directory
+}
+
+func (b broker) startConfigured(t *testing.T, s *server, path string) configured {
+	t.Helper()
+	s.process = s.launch(t)
+	return configured{b.dial(t, s.hostPort), s, path}
+}
+
+// insertAfter inserts text into a file, after the first match of a regular expression.
+func insertAfter(t *testing.T, path, pattern, text string) {
+	t.Helper()
+	old := string(must(os.ReadFile(path)))
+	match := regexp.MustCompile(pattern).FindStringIndex(old)
+	require.NotNil(t, match, "%s lacks %s", path, pattern)
+	require.NoError(t, os.WriteFile(path, []byte(old[:match[1]]+text+old[match[1]:]), 0o600))
+}
+
+// pasteXML puts each piece of a block where the comment above that piece says.
+func pasteXML(t *testing.T, path, block string) {
+	t.Helper()
+	for _, piece := range strings.Split(block, "<!-- ")[1:] {
+		match := regexp.MustCompile(`(?s)^(inside|as an attribute of) (<[\w-]+)> -->(.*)`).FindStringSubmatch(piece)
+		require.NotNil(t, match, "no place for %s", piece)
+		where, tag, text := match[1], match[2], match[3]
+		if where == "inside" {
+			tag += `( [^>]*)?>`
+		}
+		insertAfter(t, path, tag, text)
+	}
+}
+
+// withXML starts a broker from a file of testdata and some blocks. It changes only the address to listen on.
+func (b broker) withXML(t *testing.T, class, file string, blocks []string) configured {
+	t.Helper()
+	port, path := strconv.Itoa(freePort(t)), filepath.Join(t.TempDir(), file)
+	require.NoError(t, os.WriteFile(path, must(os.ReadFile("testdata/"+file)), 0o600))
+	pasteXML(t, path, regexp.MustCompile(`://[\w.]+:\d+`).ReplaceAllString(strings.Join(blocks, ""), "://127.0.0.1:"+port))
+	return b.startConfigured(t, embeddedAt(port, class, path), path)
+}
+
+func classicWith(t *testing.T, blocks ...string) configured {
+	t.Helper()
+	return activeMQ().withXML(t, "ConfiguredActiveMQ", "activemq.xml", blocks)
+}
+
+func artemisWith(t *testing.T, blocks ...string) configured {
+	t.Helper()
+	return artemis().withXML(t, "ConfiguredArtemis", "broker.xml", blocks)
+}
+
+// brokerJWith lets a Broker-J write its files, pastes a block into them, and restarts the broker. Each piece of
+// the block names its file. The named queues are those that have groups.
+func brokerJWith(t *testing.T, block string, queues ...string) configured {
+	t.Helper()
+	dir := t.TempDir()
+	c := installedBrokerJ().startConfigured(t, embedded(t, "ConfiguredBrokerJ", dir), dir)
+	admin := c.service(t)
+	var created []string
+	for _, name := range queues {
+		q := c.queue(t, name)
+		admin.requireEmpty(t, q)
+		created = append(created, q.destination.Name)
+	}
+	admin.close(t)
+	c.server.kill(t)
+	for _, piece := range strings.Split(block, "// in ")[1:] {
+		file, _, _ := strings.Cut(piece, ",")
+		names := created
+		if file == "config.json" {
+			names = []string{"broker"}
+		}
+		for _, name := range names {
+			insertAfter(t, filepath.Join(dir, file), `"name" *: "`+name+`",\n`, "// in "+piece)
+		}
+	}
+	return c.broker.startConfigured(t, c.server, dir)
+}
+
+// declareAsRecommended runs RabbitMQ's block for a queue of this name and type. It returns the queue and its
+// dead-letter queue.
+func (c configured) declareAsRecommended(t *testing.T, name, queueType string) (q, dead node) {
+	t.Helper()
+	adapt := strings.NewReplacer("orders", name, "quorum", queueType, "/tmp", t.TempDir())
+	c.server.shell(t, adapt.Replace(recommended(t, "rabbitmq.md")))
+	// The import can finish after its command.
+	for ctx := patiently(t); ; time.Sleep(100 * time.Millisecond) {
+		queues := c.server.shell(t, "rabbitmqctl list_queues name type durable auto_delete")
+		if strings.Contains(queues, name+"\t"+queueType+"\ttrue\tfalse") && strings.Contains(queues, "dead\tclassic\ttrue\tfalse") {
+			return node{destination: amqpjms.Queue.Named(name)}, node{destination: amqpjms.Queue.Named("dead")}
+		}
+		require.NoError(t, ctx.Err(), "the block has not declared its queues: %s", queues)
+	}
+}

@@ -1,0 +1,196 @@
+//go:build interop
+
+// This file checks the effect of each setting that the manual says to paste.
+
+package interop
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/require"
+)
+
+func TestSettingsOfClassic(t *testing.T) {
+	t.Parallel()
+	c := classicWith(t, recommended(t, "classic.md"))
+	plain := installedActiveMQ().site(t)
+	t.Run("delay", func(t *testing.T) { c.requireDelay(t, c.queue(t, "delay")) })
+	t.Run("3000 groups", func(t *testing.T) { c.requireOrderAcrossReplicas(t, c.queue(t, "orders")) })
+	t.Run("groups during a retry", func(t *testing.T) {
+		const fit = 1024 - retriedGroups
+		require.False(t, plain.reordersDuringRetry(t, plain.node(t, "fit"), fit, 1), "1,024 groups by default")
+		require.True(t, plain.reordersDuringRetry(t, plain.node(t, "more"), fit+1, 1), "1,025 groups by default")
+		require.False(t, c.reordersDuringRetry(t, c.queue(t, "more"), fit+1, 1), "1,025 groups with the block")
+	})
+	t.Run("first sequence number", func(t *testing.T) {
+		require.True(t, c.reordersDuringRetry(t, c.queue(t, "zero"), 0, 0), "numbered from 0")
+		require.False(t, c.reordersDuringRetry(t, c.queue(t, "one"), 0, 1), "numbered from 1")
+	})
+	t.Run("backlog of one group", func(t *testing.T) { c.checkBacklogOfOneGroup(t, 460) })
+	t.Run("tcpNoDelay", func(t *testing.T) { c.server.process.waitFor(t, "TCP_NODELAY true", patience) })
+	t.Run("maxFrameSize", func(t *testing.T) {
+		s, q := c.service(t), c.queue(t, "large")
+		s.sendTexts(t, q, strings.Repeat("x", 9<<20))
+		_, err := s.Send(patiently(t), q.producer(), amqpjms.NewText(strings.Repeat("x", 10<<20)))
+		require.ErrorIs(t, err, amqpjms.ErrOutcomeUnknown)
+	})
+	t.Run("maximumConnections", func(t *testing.T) {
+		for range 1000 { // c has one more
+			if _, err := c.broker.tryConnect(t, c.hostPort, ""); err != nil {
+				break
+			}
+		}
+		c.server.process.waitFor(t, "Exceeded the maximum number of allowed client connections", patience)
+	})
+}
+
+// TestCutConsumersAtArtemis checks remotingThreads.
+func TestSettingsOfArtemis(t *testing.T) {
+	t.Parallel()
+	c := artemisWith(t, recommended(t, "artemis.md"), manualBlock(t, "artemis.md", "Many delayed messages"))
+	t.Run("delay", func(t *testing.T) { c.requireDelay(t, c.queue(t, "reminders")) })
+	t.Run("3000 groups", func(t *testing.T) { c.requireOrderAcrossReplicas(t, c.queue(t, "orders")) })
+	t.Run("backlog of one group", func(t *testing.T) { c.checkBacklogOfOneGroup(t, 260) })
+	t.Run("protocols", func(t *testing.T) {
+		socket := must(net.Dial("tcp", c.hostPort))
+		defer socket.Close()
+		require.NoError(t, socket.SetDeadline(time.Now().Add(silence)))
+		must(io.WriteString(socket, "CONNECT\naccept-version:1.2\nhost:localhost\n\n\x00"))
+		answer, _ := io.ReadAll(socket) // Artemis may hang up or stay silent
+		require.NotContains(t, string(answer), "CONNECTED", "the acceptor speaks STOMP")
+	})
+	t.Run("max-size-bytes", func(t *testing.T) {
+		require.ErrorContains(t, c.service(t).sendMegabytes(t, c.queue(t, "reminders"), 110, time.Hour), "is full")
+	})
+}
+
+// Artemis restarts with over 20 MiB of delayed messages in a queue, and later pages because of another queue's backlog.
+func TestManyDelayedMessagesAtArtemis(t *testing.T) {
+	t.Parallel()
+	const backlog = 50 // megabytes
+	c := artemisWith(t, recommended(t, "artemis.md"), manualBlock(t, "artemis.md", "Many delayed messages"),
+		"<!-- inside <core> --><global-max-size>80M</global-max-size>")
+	s, protected, plain, other := c.service(t), c.queue(t, "reminders"), c.queue(t, "plain"), c.queue(t, "other")
+	require.NoError(t, s.sendMegabytes(t, protected, 22, time.Hour))
+	require.NoError(t, s.sendMegabytes(t, plain, 22, time.Hour))
+	s.close(t)
+	c.server.restart(t)
+
+	s = c.service(t)
+	fromProtected, fromPlain := s.mailbox(t, protected.consumer()), s.mailbox(t, plain.consumer())
+	require.NoError(t, s.sendMegabytes(t, other, backlog, 0))
+	s.sendTexts(t, plain, "starts paging", "during")
+	fromPlain.expect(t, "starts paging")
+	_, err := s.Send(limitedTo(t, patience), protected.producer(), amqpjms.NewText("during"))
+	require.ErrorIs(t, err, amqpjms.ErrNotSent, "the cost of FAIL")
+	require.NoError(t, s.Consume(patiently(t), other.consumer(), &amqpjms.ConsumeOptions{Limit: backlog * messagesInMegabyte}, acceptAll))
+
+	s.sendTexts(t, plain, "after")
+	s.sendTexts(t, protected, "after")
+	fromProtected.expect(t, "after")
+	time.Sleep(silence)
+	require.Zero(t, len(fromPlain.views), "without the block, the queue stops")
+
+	s.close(t)
+	c.server.kill(t)
+	pasteXML(t, c.path, `<!-- inside <address-settings> -->
+		<address-setting match="plain"><max-read-page-bytes>100M</max-read-page-bytes></address-setting>`)
+	c.server.restart(t)
+	c.service(t).mailbox(t, plain.consumer()).expect(t, "during", "after")
+}
+
+const messagesInMegabyte = 20 // so that Artemis does not store them as large messages
+
+func (s service) sendMegabytes(t *testing.T, q node, n int, delay time.Duration) error {
+	ms := slices.Repeat([]*amqpjms.Message{amqpjms.NewText(strings.Repeat("x", 1e6/messagesInMegabyte))}, n*messagesInMegabyte)
+	_, err := s.SendAll(patiently(t), amqpjms.Producer{Destination: q.destination, DeliveryDelay: delay}, ms)
+	return err
+}
+
+func TestSettingsOfBrokerJ(t *testing.T) {
+	t.Parallel()
+	c := brokerJWith(t, recommended(t, "broker-j.md"), "orders", "reconnect", "joined")
+
+	// This consumer vanishes with a message. The broker takes a minute to notice, so the check comes last.
+	abandoned := c.queue(t, "abandoned")
+	proxy := startFaultProxy(t, c.hostPort, withoutTaps)
+	c.service(t).sendTexts(t, abandoned, "abandoned")
+	require.NotNil(t, c.broker.connect(t, proxy.hostPort).open(t, abandoned).take(t, patience).Message)
+	proxy.resetClients(time.Hour)
+
+	// With the default housekeeping period, one of these two waits for 30 s, which is longer than a mailbox does.
+	t.Run("delay in a queue", func(t *testing.T) { c.requireDelay(t, c.queue(t, "orders")) })
+	t.Run("delay in a topic", func(t *testing.T) { c.requireDelay(t, c.topic(t, "news")) })
+	t.Run("3000 groups", func(t *testing.T) { c.requireOrderAcrossReplicas(t, c.queue(t, "orders")) })
+	t.Run("reconnect", func(t *testing.T) {
+		c.checkOrderAfterReconnect(t, c.queue(t, "plain"), false)
+		c.checkOrderAfterReconnect(t, c.queue(t, "reconnect"), true)
+	})
+	t.Run("a new replica gets groups", func(t *testing.T) {
+		const groups = 200
+		q, first := c.queue(t, "joined"), c.service(t)
+		l := newGroupLog(func(string, int32) bool { return false })
+		l.replica(t, first, q, amqpjms.ConsumeOptions{})
+		first.sendRound(t, q, "group", groups, 1)
+		awaitCount(t, &l.handled, groups)
+		second := l.replica(t, c.service(t), q, amqpjms.ConsumeOptions{})
+		first.sendRound(t, q, "group", groups, 2)
+		second.next(t)
+	})
+	t.Run("heartbeats", func(t *testing.T) {
+		require.NotNil(t, c.again(t).open(t, abandoned).take(t, 9*patience).Message, "the broker still keeps the message")
+	})
+}
+
+func TestSettingsOfRabbitMQ(t *testing.T) {
+	t.Parallel()
+	c := checkRabbitMQSettings(t, installedRabbitMQ())
+	for _, queueType := range []string{"quorum", "classic"} {
+		t.Run("reconnect to a plain "+queueType+" queue", func(t *testing.T) {
+			plain := &site{client: c.client, name: "plain"}
+			c.checkOrderAfterReconnect(t, plain.typed(t, queueType, queueType), false)
+		})
+	}
+	t.Run("the policy spares an exchange of the same name", func(t *testing.T) {
+		c.server.shell(t, `echo '{"exchanges": [{"vhost": "/", "name": "quorum-orders", "type": "topic"}]}' >~/exchange.json
+			rabbitmqctl import_definitions ~/exchange.json`)
+		require.Contains(t, c.server.shell(t, "rabbitmqctl list_exchanges name policy"), "quorum-orders\t\n")
+	})
+}
+
+func TestOldRabbitMQSettings(t *testing.T) { checkRabbitMQSettings(t, rabbitMQ3()) }
+
+func checkRabbitMQSettings(t *testing.T, b broker) configured {
+	c := b.startConfigured(t, b.configure(t), "")
+	for _, queueType := range []string{"quorum", "classic"} {
+		q, dead := c.declareAsRecommended(t, queueType+"-orders", queueType)
+		t.Run(queueType+", rejected", func(t *testing.T) {
+			s := c.service(t)
+			s.sendTexts(t, q, "poison")
+			s.start(t, q.consumer(), amqpjms.ConsumeOptions{}, func(context.Context, amqpjms.View) error {
+				return amqpjms.Permanent(errors.New("invalid"))
+			})
+			s.mailbox(t, dead.consumer()).expect(t, "poison")
+		})
+		t.Run(queueType+", reconnect", func(t *testing.T) { c.checkOrderAfterReconnect(t, q, true) })
+		t.Run(queueType+", 3000 groups", func(t *testing.T) { c.requireOrderAcrossReplicas(t, q) })
+	}
+	return c
+}
+
+// requireDelay requires that a delayed message arrives, and not before it is due.
+func (c *client) requireDelay(t *testing.T, to node) {
+	s := c.service(t)
+	in := s.mailbox(t, to.consumer())
+	stamp := s.send(t, amqpjms.Producer{Destination: to.destination, DeliveryDelay: 2 * time.Second}, amqpjms.NewText("delayed"))
+	in.expect(t, "delayed")
+	require.GreaterOrEqual(t, time.Now().UnixMilli(), stamp.DeliveryTime)
+}
