@@ -300,7 +300,7 @@ type valueJSON struct {
 
 // MarshalJSON shows the value with its AMQP type, as in {"Type":"int","Value":7}, or {} if it is
 // absent. In place of Value, a value that JSON cannot express has Encoded, its AMQP encoding, and a
-// malformed value has Error. The JSON is for logs and reports: it cannot be unmarshaled into a Value.
+// malformed value has Error. The JSON is for logs and reports: unmarshaling does not restore the Value.
 func (v Value) MarshalJSON() ([]byte, error) {
 	if !v.exists {
 		return []byte("{}"), nil
@@ -327,7 +327,7 @@ func (v Value) MarshalJSON() ([]byte, error) {
 }
 
 // MarshalJSON shows the key with its type and its text, as in {"Type":"string","Value":"a"}, or {}
-// for no group. The JSON is for logs and reports: it cannot be unmarshaled into a GroupKey.
+// for no group. The JSON is for logs and reports: unmarshaling does not restore the GroupKey.
 func (k GroupKey) MarshalJSON() ([]byte, error) {
 	if k.IsZero() {
 		return []byte("{}"), nil
