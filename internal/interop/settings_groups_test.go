@@ -35,11 +35,11 @@ func newGroupLog(fails func(group string, seq int32) bool) *groupLog {
 
 func (l *groupLog) handle(_ context.Context, v amqpjms.View) error {
 	group, seq := must(v.GroupID()).Or(""), must(v.GroupSeq()).Or(0)
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	if l.fails(group, seq) {
 		return errors.New("not yet")
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	if !slices.Contains(l.seqs[group], seq) {
 		l.seqs[group] = append(l.seqs[group], seq)
 		l.handled.Add(1)
@@ -176,7 +176,12 @@ func (c *client) checkBacklogOfOneGroup(t *testing.T, backlog int) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			q, producer := c.queue(t, "backlog-"+test.name), c.service(t)
-			l := newGroupLog(func(group string, seq int32) bool { return group == "failing" && seq == 1 })
+			sending, sent := context.WithCancel(t.Context())
+			defer sent()
+			l := newGroupLog(func(group string, seq int32) bool {
+				<-sending.Done() // or the attempts could end before there is a backlog
+				return group == "failing" && seq == 1
+			})
 			for range 2 {
 				l.replica(t, c.service(t), q, test.options)
 			}
@@ -186,6 +191,7 @@ func (c *client) checkBacklogOfOneGroup(t *testing.T, backlog int) {
 			}
 			producer.sendAll(t, q, ms)
 			producer.sendRound(t, q, "healthy", others, 1)
+			sent()
 			if test.want == 0 {
 				awaitCount(t, &l.arrived, 256) // the window is full
 				time.Sleep(silence)

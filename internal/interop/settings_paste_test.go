@@ -8,10 +8,10 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/amqpjms/amqpjms"
 	"github.com/stretchr/testify/require"
@@ -120,12 +120,18 @@ func (c configured) declareAsRecommended(t *testing.T, name, queueType string) (
 	t.Helper()
 	adapt := strings.NewReplacer("orders", name, "quorum", queueType, "/tmp", t.TempDir())
 	c.server.shell(t, adapt.Replace(recommended(t, "rabbitmq.md")))
-	// The import can finish after its command.
-	for ctx := patiently(t); ; time.Sleep(100 * time.Millisecond) {
-		queues := c.server.shell(t, "rabbitmqctl list_queues name type durable auto_delete")
-		if strings.Contains(queues, name+"\t"+queueType+"\ttrue\tfalse") && strings.Contains(queues, "dead\tclassic\ttrue\tfalse") {
-			return node{destination: amqpjms.Queue.Named(name)}, node{destination: amqpjms.Queue.Named("dead")}
+	c.awaitListed(t, "list_queues name type durable auto_delete", name+"\t"+queueType+"\ttrue\tfalse", "dead\tclassic\ttrue\tfalse")
+	return node{destination: amqpjms.Queue.Named(name)}, node{destination: amqpjms.Queue.Named("dead")}
+}
+
+// awaitListed repeats a command of rabbitmqctl until it prints these rows, because an import is asynchronous.
+func (c configured) awaitListed(t *testing.T, command string, rows ...string) {
+	t.Helper()
+	for ctx := patiently(t); ; {
+		listed := strings.Split(c.server.shell(t, "rabbitmqctl "+command), "\n")
+		if !slices.ContainsFunc(rows, func(row string) bool { return !slices.Contains(listed, row) }) {
+			return
 		}
-		require.NoError(t, ctx.Err(), "the block has not declared its queues: %s", queues)
+		require.NoError(t, ctx.Err(), "%s: got %q, want %q", command, listed, rows)
 	}
 }

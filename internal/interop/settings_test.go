@@ -43,8 +43,9 @@ func TestSettingsOfClassic(t *testing.T) {
 		require.ErrorIs(t, err, amqpjms.ErrOutcomeUnknown)
 	})
 	t.Run("maximumConnections", func(t *testing.T) {
-		for range 1000 { // c has one more
+		for i := range 1000 { // c has one more
 			if _, err := c.broker.tryConnect(t, c.hostPort, ""); err != nil {
+				t.Logf("connection %d: %v", i+1, err)
 				break
 			}
 		}
@@ -62,7 +63,7 @@ func TestSettingsOfArtemis(t *testing.T) {
 	t.Run("protocols", func(t *testing.T) {
 		socket := must(net.Dial("tcp", c.hostPort))
 		defer socket.Close()
-		require.NoError(t, socket.SetDeadline(time.Now().Add(silence)))
+		require.NoError(t, socket.SetDeadline(time.Now().Add(patience)))
 		must(io.WriteString(socket, "CONNECT\naccept-version:1.2\nhost:localhost\n\n\x00"))
 		answer, _ := io.ReadAll(socket) // Artemis may hang up or stay silent
 		require.NotContains(t, string(answer), "CONNECTED", "the acceptor speaks STOMP")
@@ -91,7 +92,7 @@ func TestManyDelayedMessagesAtArtemis(t *testing.T) {
 	fromPlain.expect(t, "starts paging")
 	_, err := s.Send(limitedTo(t, patience), protected.producer(), amqpjms.NewText("during"))
 	require.ErrorIs(t, err, amqpjms.ErrNotSent, "the cost of FAIL")
-	require.NoError(t, s.Consume(patiently(t), other.consumer(), &amqpjms.ConsumeOptions{Limit: backlog * messagesInMegabyte}, acceptAll))
+	require.NoError(t, s.Consume(limitedTo(t, 12*patience), other.consumer(), &amqpjms.ConsumeOptions{Limit: backlog * messagesInMegabyte}, acceptAll))
 
 	s.sendTexts(t, plain, "after")
 	s.sendTexts(t, protected, "after")
@@ -111,7 +112,7 @@ const messagesInMegabyte = 20 // so that Artemis does not store them as large me
 
 func (s service) sendMegabytes(t *testing.T, q node, n int, delay time.Duration) error {
 	ms := slices.Repeat([]*amqpjms.Message{amqpjms.NewText(strings.Repeat("x", 1e6/messagesInMegabyte))}, n*messagesInMegabyte)
-	_, err := s.SendAll(patiently(t), amqpjms.Producer{Destination: q.destination, DeliveryDelay: delay}, ms)
+	_, err := s.SendAll(limitedTo(t, 12*patience), amqpjms.Producer{Destination: q.destination, DeliveryDelay: delay}, ms)
 	return err
 }
 
@@ -162,7 +163,7 @@ func TestSettingsOfRabbitMQ(t *testing.T) {
 	t.Run("the policy spares an exchange of the same name", func(t *testing.T) {
 		c.server.shell(t, `echo '{"exchanges": [{"vhost": "/", "name": "quorum-orders", "type": "topic"}]}' >~/exchange.json
 			rabbitmqctl import_definitions ~/exchange.json`)
-		require.Contains(t, c.server.shell(t, "rabbitmqctl list_exchanges name policy"), "quorum-orders\t\n")
+		c.awaitListed(t, "list_exchanges name policy", "quorum-orders\t")
 	})
 }
 
