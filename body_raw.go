@@ -94,6 +94,36 @@ func (m *RawMessage) kind() (MessageKind, error) {
 	return b.Kind(), nil
 }
 
+// hasStringBody reports whether m is a TextMessage whose body is a string, as JMS clients send it. m may be nil.
+func (m *RawMessage) hasStringBody() bool {
+	if m == nil {
+		return false
+	}
+	r := wire.NewReader(m.Body)
+	if shortSection(&r) != SectionAMQPValue || r.Next() != wire.String {
+		return false
+	}
+	kind, err := m.kind()
+	return err == nil && kind == TextMessage
+}
+
+// stringBody returns the text of a message for which hasStringBody is true. The text aliases the message.
+// A Body would copy the text, and check its UTF-8 a second time.
+func (m *RawMessage) stringBody() (text []byte, err error) {
+	_, err = m.readBody(new(Body), skipData, func(v RawValue) (any, *wire.Error) {
+		s, err := v.scalar()
+		if err != nil {
+			return nil, &wire.Error{Err: err}
+		}
+		text = s.data
+		return nil, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return text, nil
+}
+
 // kindAnnotation returns the annotation that tells the kind of message, nil if it is not an integer.
 func (m *RawMessage) kindAnnotation() (any, error) {
 	n, err := m.annotationNumber(AnnotationMessageKind)
