@@ -43,6 +43,11 @@ func ExampleClient_SendAll() {
 
 	events := amqpjms.Producer{Destination: amqpjms.Queue.Named("events")}
 	relay := func(ctx context.Context) error {
+		// A relay that cannot delete would send the same rows endlessly. This detects a read-only
+		// database or a missing permission, but not a trigger or policy that protects single rows.
+		if _, err := db.ExecContext(ctx, "DELETE FROM outbox WHERE false"); err != nil {
+			return err
+		}
 		rows, err := db.QueryContext(ctx, "SELECT id, body FROM outbox ORDER BY seq LIMIT 1000")
 		if err != nil {
 			return err
@@ -101,12 +106,15 @@ func ExampleClient_ConsumeBatches() {
 		}
 		defer tx.Rollback()
 		for _, v := range batch {
-			var sale struct{ ID, Cents int64 }
-			if body, err := v.Payload(); err != nil || json.Unmarshal(body, &sale) != nil || sale.ID == 0 {
-				return amqpjms.Permanent(errors.New("want a sale with an id, as JSON"))
+			var sale struct {
+				ID    int64
+				Cents *int64 // nil if null or missing
+			}
+			if body, err := v.Payload(); err != nil || json.Unmarshal(body, &sale) != nil || sale.ID == 0 || sale.Cents == nil {
+				return amqpjms.Permanent(errors.New("want a sale with an id and cents, as JSON"))
 			}
 			const insert = "INSERT INTO sales (id, cents) VALUES ($1, $2) ON CONFLICT (id) DO NOTHING"
-			if _, err := tx.ExecContext(ctx, insert, sale.ID, sale.Cents); err != nil {
+			if _, err := tx.ExecContext(ctx, insert, sale.ID, *sale.Cents); err != nil {
 				return giveUpIfBadRow(err)
 			}
 		}

@@ -27,6 +27,11 @@ func TestPostgres(t *testing.T) {
 			INSERT INTO orders SELECT seq FROM outbox WHERE seq <> 700;
 			ALTER TABLE sales ADD FOREIGN KEY (id) REFERENCES orders INITIALLY DEFERRED`, "sales_id_fkey")},
 		{"bad value", badSale("ALTER TABLE sales ADD ratio bigint GENERATED ALWAYS AS (cents / (id - 700)) STORED", "division by zero")},
+		{"null amount", badSale(`UPDATE outbox SET body = '{"id":700,"cents":null}' WHERE seq = 700`, "cents")},
+		{"missing amount", badSale(`UPDATE outbox SET body = '{"id":700,"amount":5}' WHERE seq = 700`, "cents")},
+		{"relay on a read-only database", relayCannotDelete("ALTER DATABASE postgres SET default_transaction_read_only = on", "read-only")},
+		{"relay without permission to delete", relayCannotDelete(
+			"CREATE ROLE reader; GRANT SELECT ON outbox TO reader; ALTER ROLE shop SET role = reader", "permission denied")},
 		{"restart of PostgreSQL", databaseOutage(syscall.SIGINT)},
 		{"crash of PostgreSQL", databaseOutage(syscall.SIGQUIT)},
 		{"missing table", missingTable},
@@ -59,6 +64,19 @@ func badSale(sql, reason string) func(*testing.T, *shop) {
 		require.Contains(t, textIn(letters[0]), `"id":700,`)
 		why, _ := letters[0].Property("DeadLetterReason").Text()
 		require.Contains(t, why.Or(""), reason)
+	}
+}
+
+// relayCannotDelete returns a test whose SQL leaves the relay able to read the outbox, but not to delete from it.
+func relayCannotDelete(sql, reason string) func(*testing.T, *shop) {
+	return func(t *testing.T, s *shop) {
+		s.sell(1, 20)
+		s.db.query(sql)
+		relay := s.run(s.relay)
+		relay.waitFor(t, reason, 3*patience)
+		relay.stop()
+		require.Zero(t, len(s.browse(s.queue)), "sent messages")
+		require.Equal(t, "20", s.db.query("SELECT count(*) FROM outbox"))
 	}
 }
 
