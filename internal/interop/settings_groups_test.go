@@ -98,9 +98,9 @@ func (s service) sendRound(t *testing.T, q node, prefix string, groups int, seq 
 	}
 }
 
-// requireOrderAcrossReplicas gives two replicas 3,000 groups. Some messages keep failing until their successors are sent.
+// requireOrderAcrossReplicas gives two replicas 3,001 groups. Some messages keep failing until their successors are sent.
 func (c *client) requireOrderAcrossReplicas(t *testing.T, q node) {
-	const failing, healthy = 20, 2980
+	const failing, healthy = 21, 2980 // with an even total, a round robin would keep the groups together by chance
 	var recovered atomic.Bool
 	l := newGroupLog(func(group string, seq int32) bool { return group[0] == 'f' && seq == 1 && !recovered.Load() })
 	producer := c.service(t)

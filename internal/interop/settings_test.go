@@ -127,7 +127,7 @@ func TestSettingsOfBrokerJ(t *testing.T) {
 	require.NotNil(t, c.broker.connect(t, proxy.hostPort).open(t, abandoned).take(t, patience).Message)
 	proxy.resetClients(time.Hour)
 
-	// With the default housekeeping period, one of these two waits for 30 s, which is longer than a mailbox does.
+	// The second delay starts just after a round of housekeeping, so by default it would end 13 s late or more.
 	t.Run("delay in a queue", func(t *testing.T) { c.requireDelay(t, c.queue(t, "orders")) })
 	t.Run("delay in a topic", func(t *testing.T) { c.requireDelay(t, c.topic(t, "news")) })
 	t.Run("3000 groups", func(t *testing.T) { c.requireOrderAcrossReplicas(t, c.queue(t, "orders")) })
@@ -187,11 +187,12 @@ func checkRabbitMQSettings(t *testing.T, b broker) configured {
 	return c
 }
 
-// requireDelay requires that a delayed message arrives, and not before it is due.
+// requireDelay requires that a delayed message arrives when it is due.
 func (c *client) requireDelay(t *testing.T, to node) {
 	s := c.service(t)
 	in := s.mailbox(t, to.consumer())
 	stamp := s.send(t, amqpjms.Producer{Destination: to.destination, DeliveryDelay: 2 * time.Second}, amqpjms.NewText("delayed"))
 	in.expect(t, "delayed")
-	require.GreaterOrEqual(t, time.Now().UnixMilli(), stamp.DeliveryTime)
+	due := time.UnixMilli(stamp.DeliveryTime)
+	require.WithinRange(t, time.Now(), due, due.Add(patience))
 }
