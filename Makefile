@@ -13,7 +13,7 @@ RELEASES ?= 83d826b ee7da71 ee72c4b 49eb290 1826dde 1047622 9e01c2c
 # -race needs a supported platform, cgo and a C compiler.
 race = $(shell $(GO) list -race unsafe >/dev/null 2>&1 && set -- $$($(GO) env CC) && command -v "$$1" >/dev/null && echo -race)
 
-.PHONY: demo test test-store bench-store race test-long simulate staticcheck compatible compare format vet build unit fuzz lint bench bench-peers bench-client jvm broker ask interop-java interop interop-postgres interop-old interop-rabbitmq interop-clusters interop-ledger interop-workers
+.PHONY: demo test test-store bench-store race test-long simulate staticcheck compatible compare format vet build unit fuzz lint bench bench-peers bench-client jvm broker ask artemis-race interop-java interop interop-postgres interop-old interop-rabbitmq interop-clusters interop-ledger interop-workers
 
 demo:
 	@$(GO) run ./internal/cmd/jmswire demo
@@ -121,6 +121,11 @@ broker: interop-java
 
 ask: interop-java
 	@$(try) interop.Ask amqp://127.0.0.1:5672 prices apples
+
+DROPS ?= 3000
+
+artemis-race: interop-java
+	java -Dorg.slf4j.simpleLogger.defaultLogLevel=off -cp 'internal/interop/java/target/lib/*' internal/interop/java/ArtemisRace.java $(DROPS) '$(ACCEPTOR)'
 
 interop-java:
 	internal/interop/java/build.sh
