@@ -86,6 +86,16 @@ func inGroup(group string, seq int32) *amqpjms.Message {
 	return &amqpjms.Message{GroupID: amqpjms.Some(group), GroupSeq: amqpjms.Some(seq)}
 }
 
+// sendGroup sends the messages first to last of one group.
+func (s service) sendGroup(t *testing.T, q node, group string, first, last int) {
+	t.Helper()
+	var ms []*amqpjms.Message
+	for seq := first; seq <= last; seq++ {
+		ms = append(ms, inGroup(group, int32(seq)))
+	}
+	s.sendAll(t, q, ms)
+}
+
 // sendRound sends message number seq of each of the groups prefix0, prefix1 and so on.
 func (s service) sendRound(t *testing.T, q node, prefix string, groups int, seq int32) {
 	t.Helper()
@@ -140,25 +150,26 @@ func (c *client) reordersDuringRetry(t *testing.T, q node, others int, firstSeq 
 }
 
 // checkOrderAfterReconnect drops the connection of the only consumer while it retries a message. The consumer
-// reconnects, and the group's next message is sent, before the broker notices.
+// reconnects, and the group's next messages are sent, before the broker notices.
 func (c *client) checkOrderAfterReconnect(t *testing.T, q node, wantOrder bool) {
+	const messages = 257 // more than the dead link can have credit for, so that the broker must use the new one or wait
 	var recovered atomic.Bool
 	l := newGroupLog(func(_ string, seq int32) bool { return seq == 1 && !recovered.Load() })
 	s, proxy := c.serviceBehind(t, withoutTaps)
 	in := l.replica(t, s, q, amqpjms.ConsumeOptions{})
-	s.sendRound(t, q, "group", 1, 1)
+	s.sendGroup(t, q, "group", 1, 1)
 	in.next(t)
 	proxy.resetClients(time.Hour)
 	in.attached(t, 2)
 	recovered.Store(true)
-	s.sendRound(t, q, "group", 1, 2)
+	s.sendGroup(t, q, "group", 2, messages)
 	if wantOrder {
 		time.Sleep(silence)
 	} else {
 		awaitCount(t, &l.handled, 1)
 	}
 	proxy.cutHalfOpen()
-	require.Equal(t, wantOrder, l.reordered(t, 2) == 0)
+	require.Equal(t, wantOrder, l.reordered(t, messages) == 0)
 }
 
 // checkBacklogOfOneGroup shows that a failing group with this backlog blocks both replicas, and that each of the
@@ -185,11 +196,7 @@ func (c *client) checkBacklogOfOneGroup(t *testing.T, backlog int) {
 			for range 2 {
 				l.replica(t, c.service(t), q, test.options)
 			}
-			ms := make([]*amqpjms.Message, backlog)
-			for i := range ms {
-				ms[i] = inGroup("failing", int32(i+1))
-			}
-			producer.sendAll(t, q, ms)
+			producer.sendGroup(t, q, "failing", 1, backlog)
 			producer.sendRound(t, q, "healthy", others, 1)
 			sent()
 			if test.want == 0 {
