@@ -94,17 +94,18 @@ func (m *RawMessage) kind() (MessageKind, error) {
 	return b.Kind(), nil
 }
 
-// hasStringBody reports whether m is a TextMessage whose body is a string, as JMS clients send it. m may be nil.
+// hasStringBody reports whether the body is a string that is not annotated as another kind than TextMessage.
+// That is how JMS clients send text. m may be nil.
 func (m *RawMessage) hasStringBody() bool {
-	if m == nil {
+	if m == nil || len(m.Body) == 0 {
 		return false
 	}
 	r := wire.NewReader(m.Body)
-	if shortSection(&r) != SectionAMQPValue || r.Next() != wire.String {
+	if readSection(&r) != SectionAMQPValue || r.Next() != wire.String {
 		return false
 	}
-	kind, err := m.kind()
-	return err == nil && kind == TextMessage
+	n, err := m.annotationNumber(AnnotationMessageKind)
+	return err == nil && (n.kind != numberInteger || n.n == int64(TextMessage))
 }
 
 // stringBody returns the text of a message for which hasStringBody is true. The text aliases the message.

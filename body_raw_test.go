@@ -45,7 +45,8 @@ func TestStringBodyAgreesWithBody(t *testing.T) {
 		}
 		str8, str32, symbol := []byte{0xa1, byte(len(text))}, append([]byte{0xb1}, be32(len(text))...), []byte{0xa3, byte(len(text))}
 		message := slices.Concat(
-			pick("", kindAnnotationHex+"05", kindAnnotationHex+"05", kindAnnotationHex+"03", kindAnnotationHex+"01", kindAnnotationHex+"63"),
+			pick("", kindAnnotationHex+"05", kindAnnotationHex+"05", kindAnnotationHex+"03", kindAnnotationHex+"01", kindAnnotationHex+"63",
+				`00 53 72 c1 18 02 a3 12 "x-opt-jms-msg-type" a1 01 "3"`),
 			pick("", `00 53 74 c1 19 02 a1 15 "_AMQ_LARGE_COMPRESSED" 41`),
 			pick("00 53 77", `00 a3 11 "amqp:amqp-value:*"`),
 			[][]byte{str8, str32, symbol}[random.IntN(3)], text,
