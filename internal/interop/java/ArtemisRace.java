@@ -36,8 +36,8 @@ import org.apache.qpid.jms.JmsConnectionFactory;
  *
  * <pre>java -cp 'lib/*' ArtemisRace.java [DROPS [ACCEPTOR-OPTIONS]]</pre>
  *
- * The options {@code remotingThreads=1} are the workaround. The exit status is 1 if messages were lost, and 2 if the
- * run was inconclusive. As this is a race, some runs lose nothing.
+ * The options {@code remotingThreads=1} are the workaround. A message counts as lost if its text has reached neither the
+ * first consumer nor DLQ when both queues are empty. The program fails if there is one. As this is a race, some runs lose nothing.
  */
 public final class ArtemisRace {
     private static final int BURST = 300;
@@ -79,18 +79,19 @@ public final class ArtemisRace {
                 relay.close();
                 awaitEmpty(work, 500);
             } catch (JMSException e) {
-                // Closing a broken connection can fail. The count below shows whether a send failed.
+                System.err.println("burst " + burst + ": " + e); // if a send has failed, the run is inconclusive
             }
         }
 
         Connection last = connect(port, 1000);
         listen(last, Session.AUTO_ACKNOWLEDGE, "work", this::received);
         listen(last, Session.AUTO_ACKNOWLEDGE, "DLQ", this::received);
-        if (!awaitEmpty(work, 30_000) || !awaitEmpty(dead, 30_000) || work.getMessagesAdded() != (long) drops * BURST) {
-            throw new IllegalStateException("inconclusive: the queue took " + work.getMessagesAdded() + " messages, and still has " + work.getMessageCount());
+        boolean empty = awaitEmpty(work, 30_000) && awaitEmpty(dead, 30_000);
+        System.out.printf("Artemis %s, %d dropped connections, %d messages: %d lost (%d unreadable deliveries, %d dead letters)%n",
+                broker.getVersion().getFullVersion(), drops, work.getMessagesAdded(), missing.size(), garbled.get(), dead.getMessagesAdded());
+        if (!empty || work.getMessagesAdded() != (long) drops * BURST) {
+            throw new IllegalStateException("inconclusive: " + (empty ? "some sends failed" : "the broker still has messages"));
         }
-        System.out.printf("Artemis %s, %d dropped connections, %d messages: %d garbled, %d lost; the queue and DLQ are empty%n",
-                broker.getVersion().getFullVersion(), drops, work.getMessagesAdded(), garbled.get(), missing.size());
         return missing.size();
     }
 
@@ -117,7 +118,7 @@ public final class ArtemisRace {
 
     private static Connection connect(int port, int prefetch) throws JMSException {
         Connection connection = new JmsConnectionFactory(
-                "amqp://127.0.0.1:" + port + "?jms.closeTimeout=2000&jms.prefetchPolicy.all=" + prefetch).createConnection();
+                "amqp://127.0.0.1:" + port + "?jms.closeTimeout=2000&jms.sendTimeout=60000&jms.requestTimeout=60000&jms.prefetchPolicy.all=" + prefetch).createConnection();
         connection.start();
         return connection;
     }
