@@ -22,6 +22,7 @@
         <dependency><groupId>org.apache.activemq</groupId><artifactId>activemq-kahadb-store</artifactId><version>${release}</version></dependency>
         <dependency><groupId>org.apache.activemq</groupId><artifactId>activemq-stomp</artifactId><version>${release}</version></dependency>
         <dependency><groupId>org.apache.activemq</groupId><artifactId>activemq-spring</artifactId><version>${release}</version></dependency>
+        <dependency><groupId>org.springframework</groupId><artifactId>spring-context</artifactId><version>5.3.39</version></dependency>
       </dependencies>
     </profile>
     <profile>
