@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -108,17 +109,20 @@ func (s service) sendRound(t *testing.T, q node, prefix string, groups int, seq 
 	}
 }
 
-// requireOrderAcrossReplicas gives two replicas 3,001 groups. Some messages keep failing until their successors are sent.
+// requireOrderAcrossReplicas gives two replicas 3,000 groups. Some messages keep failing until their successors are sent.
 func (c *client) requireOrderAcrossReplicas(t *testing.T, q node) {
-	const failing, healthy = 21, 2980 // with an even total, a round robin would keep the groups together by chance
+	const failing, healthy = 20, 2980
 	var recovered atomic.Bool
 	l := newGroupLog(func(group string, seq int32) bool { return group[0] == 'f' && seq == 1 && !recovered.Load() })
 	producer := c.service(t)
 	for range 2 {
 		l.replica(t, c.service(t), q, amqpjms.ConsumeOptions{})
 	}
+	random := rand.New(rand.NewPCG(1, 2))
 	for seq := int32(1); seq <= 2; seq++ {
-		producer.sendRound(t, q, "failing", failing, seq)
+		for _, i := range random.Perm(failing) { // in a fixed order, a round robin could keep them together by chance
+			producer.send(t, q.producer(), inGroup(fmt.Sprint("failing", i), seq))
+		}
 		producer.sendRound(t, q, "healthy", healthy, seq)
 	}
 	awaitCount(t, &l.handled, 2*healthy)
