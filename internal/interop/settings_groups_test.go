@@ -169,11 +169,15 @@ func (c *client) checkOrderAfterReconnect(t *testing.T, q node, wantOrder bool) 
 	s.sendGroup(t, q, "group", 2, messages)
 	if wantOrder {
 		time.Sleep(silence)
+		require.Zero(t, l.handled.Load(), "messages that have overtaken the one on the dead link")
 	} else {
 		awaitCount(t, &l.handled, 1)
 	}
 	proxy.cutHalfOpen()
-	require.Equal(t, wantOrder, l.reordered(t, messages) == 0)
+	inOrder := l.reordered(t, messages) == 0
+	if c.broker.product == rabbit { // Broker-J can still reorder a backlog as it changes hands; see docs/groups.md
+		require.Equal(t, wantOrder, inOrder)
+	}
 }
 
 // checkBacklogOfOneGroup shows that a failing group with this backlog blocks both replicas, and that each of the
