@@ -175,7 +175,8 @@ func (c *client) checkOrderAfterReconnect(t *testing.T, q node, wantOrder bool) 
 	}
 	proxy.cutHalfOpen()
 	inOrder := l.reordered(t, messages) == 0
-	if c.broker.product == rabbit { // Broker-J can still reorder a backlog as it changes hands; see docs/groups.md
+	// Broker-J can still reorder a backlog as it changes hands. A quorum queue does so only at a second return.
+	if !wantOrder || c.broker.product == rabbit {
 		require.Equal(t, wantOrder, inOrder)
 	}
 }
