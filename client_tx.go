@@ -35,8 +35,9 @@ type Tx struct {
 }
 
 // Transact calls f, and if f returns nil, sends the messages of the Tx in one transaction: either all of them
-// arrive, or none. Messages to one destination keep their order. Transact calls f at most once, and returns
-// any error from f unchanged. docs/transactions.md describes the guarantees.
+// arrive, or none. Messages to one destination keep their order, with the same exception as in
+// [Client.SendAll]. Transact calls f at most once, and returns any error from f unchanged.
+// docs/transactions.md describes the guarantees.
 //
 // Any other error matches either [ErrNotSent] or [ErrOutcomeUnknown]. The outcome is unknown if, for example,
 // the commit received no response. The transaction fails if a destination accepts nothing for 5 s although the

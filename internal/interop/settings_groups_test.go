@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -151,6 +152,25 @@ func (c *client) reordersDuringRetry(t *testing.T, q node, others int, firstSeq 
 	require.Eventually(t, func() bool { return second.Status().Consumers[0].Held == 0 }, patience, time.Millisecond)
 	recovered.Store(true)
 	return l.reordered(t, 2*retriedGroups+others) > 0
+}
+
+// reordersLongBatch sends 40 MB of one group in a single SendAll, faster than its consumer works, and reports
+// whether any message overtakes.
+func (c *client) reordersLongBatch(t *testing.T, q node) bool {
+	l := newGroupLog(func(string, int32) bool {
+		time.Sleep(10 * time.Millisecond)
+		return false
+	})
+	l.replica(t, c.service(t), q, amqpjms.ConsumeOptions{})
+	ms := make([]*amqpjms.Message, 800)
+	body := amqpjms.NewText(strings.Repeat("x", 50_000)).Body
+	for i := range ms {
+		ms[i] = inGroup("group", int32(i+1))
+		ms[i].Body = body
+	}
+	_, err := c.service(t).SendAll(limitedTo(t, 12*patience), q.producer(), ms)
+	require.NoError(t, err)
+	return l.reordered(t, len(ms)) > 0
 }
 
 // checkOrderAfterReconnect drops the connection of the only consumer while it retries a message. The consumer

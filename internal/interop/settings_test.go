@@ -7,6 +7,7 @@ package interop
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"slices"
@@ -50,6 +51,31 @@ func TestSettingsOfClassic(t *testing.T) {
 			}
 		}
 		c.server.process.waitFor(t, "Exceeded the maximum number of allowed client connections", patience)
+	})
+}
+
+// The broker has a seventh of its default memory, so that smaller backlogs fill it.
+func TestSettingsForBacklogsAtClassic(t *testing.T) {
+	t.Parallel()
+	const entry = `<policyEntry queue=">" `
+	const memory = `<!-- inside <broker> -->
+		<systemUsage><systemUsage><memoryUsage><memoryUsage limit="100 mb"/></memoryUsage></systemUsage></systemUsage>`
+	withBacklogs := func(t *testing.T, attributes string, megabytes ...int) configured {
+		c := classicWith(t, memory, strings.Replace(recommended(t, "classic.md"), entry, entry+attributes, 1))
+		for i, n := range megabytes {
+			require.NoError(t, c.service(t).sendMegabytes(t, c.queue(t, fmt.Sprint("backlog", i)), n, 0))
+		}
+		return c
+	}
+	t.Run("without", func(t *testing.T) {
+		c := withBacklogs(t, "", 80, 28)
+		require.True(t, c.reordersLongBatch(t, c.queue(t, "orders")))
+	})
+	t.Run("with", func(t *testing.T) {
+		attributes := manualBlock(t, "classic.md", "Large backlogs")
+		c := withBacklogs(t, attributes, 80, 80, 28) // which nearly fill the memory even so, so that both attributes matter
+		require.False(t, c.reordersLongBatch(t, c.queue(t, "orders")))
+		c.requireOrderAcrossReplicas(t, c.queue(t, "groups"))
 	})
 }
 
