@@ -4,6 +4,9 @@ package interop
 
 import (
 	"context"
+	"encoding/hex"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -19,38 +22,67 @@ import (
 func TestConsumeTxIntoSmallQueue(t *testing.T) {
 	const inputs = 600
 	padding := strings.Repeat(" ", 4000)
+	want := make([]int, inputs)
+	for n := range want {
+		want[n] = n
+	}
 	on(t, func(t *testing.T, s *site) {
-		c, other, in, dead, small := s.service(t), s.service(t), s.node(t, "in"), s.node(t, "dead"), s.queue(t, "block."+s.name)
+		log, other, in, dead, small := new(frameLog), s.service(t), s.node(t, "in"), s.node(t, "dead"), s.queue(t, "block."+s.name)
+		c, _ := s.serviceBehind(t, log.taps)
 		outputs := other.mailbox(t, small.consumer())
 		o := &amqpjms.ConsumeOptions{Attempts: 5, DeadLetter: dead.destination, Limit: inputs}
 		output := func(v amqpjms.View) *amqpjms.Message { return amqpjms.NewText(textIn(v) + padding) }
-		timed := func(consume func(context.Context) error) time.Duration {
+		timed := func(consume func(context.Context) error) (took time.Duration, arrived []int) {
 			s.backlog(t, in, inputs)
 			start := time.Now()
 			require.NoError(t, consume(limitedTo(t, time.Minute)))
-			took := time.Since(start)
+			took = time.Since(start)
 			require.Empty(t, other.takeTexts(t, dead), "dead letters")
 			require.Zero(t, len(other.takeTexts(t, in)), "inputs left after %v", took)
-			for n := range inputs {
-				require.Equal(t, strconv.Itoa(n), strings.TrimSpace(textIn(outputs.next(t))))
+			for range inputs {
+				arrived = append(arrived, must(strconv.Atoi(strings.TrimSpace(textIn(outputs.next(t))))))
 			}
-			return took
+			require.Equal(t, want, log.takePaddedNumbers(), "outputs as sent")
+			return took, arrived
 		}
-		plain := timed(func(ctx context.Context) error {
+		plain, arrived := timed(func(ctx context.Context) error {
 			return c.Consume(ctx, in.consumer(), o, func(ctx context.Context, v amqpjms.View) error {
 				_, err := c.Send(ctx, small.producer(), output(v))
 				return err
 			})
 		})
-		transacted := timed(func(ctx context.Context) error {
+		require.Equal(t, want, arrived, "outputs of Consume")
+		transacted, arrived := timed(func(ctx context.Context) error {
 			return c.ConsumeTx(ctx, in.consumer(), o, func(_ context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
 				_, err := tx.Send(small.producer(), output(v))
 				return err
 			})
 		})
+		if s.broker.product == activeMQ().product {
+			// Classic lets a message overtake one that waits for room; see TestSettingsForBacklogsAtClassic.
+			slices.Sort(arrived)
+		}
+		require.Equal(t, want, arrived, "outputs of ConsumeTx")
 		t.Logf("Consume with Send took %v, and ConsumeTx %v", plain, transacted)
 		assert.LessOrEqual(t, transacted, 3*plain)
 	}, javaBrokers()...)
+}
+
+// takePaddedNumbers empties the log, and returns the numbers that the client has sent as texts padded with spaces.
+// A number that was sent again after a rollback counts only the last time.
+func (l *frameLog) takePaddedNumbers() (numbers []int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	text := regexp.MustCompile(`^client: 005314.*?005377b1.{8}((?:3\d)+)20`) // a transfer with a long string as its value
+	for _, line := range l.lines {
+		if match := text.FindStringSubmatch(line); match != nil {
+			n := must(strconv.Atoi(string(must(hex.DecodeString(match[1])))))
+			numbers = slices.DeleteFunc(numbers, func(earlier int) bool { return earlier == n })
+			numbers = append(numbers, n)
+		}
+	}
+	l.lines = nil
+	return numbers
 }
 
 // The queue is full most of the time, but never for long. ActiveMQ Classic then rejects sends of a
