@@ -42,7 +42,6 @@ func TestConsumeTxIntoSmallQueue(t *testing.T) {
 			for range inputs {
 				arrived = append(arrived, must(strconv.Atoi(strings.TrimSpace(textIn(outputs.next(t))))))
 			}
-			require.Equal(t, want, log.takePaddedNumbers(), "outputs as sent")
 			return took, arrived
 		}
 		plain, arrived := timed(func(ctx context.Context) error {
@@ -58,8 +57,14 @@ func TestConsumeTxIntoSmallQueue(t *testing.T) {
 				return err
 			})
 		})
+		sent, txOf := log.transactedNumbers()
+		require.Equal(t, want, sent, "outputs as sent")
 		if s.broker.product == activeMQ().product {
-			// Classic lets a message overtake one that waits for room; see TestSettingsForBacklogsAtClassic.
+			// Classic lets a message overtake one that waits for room (see TestSettingsForBacklogsAtClassic),
+			// but that can only reorder the outputs within a transaction.
+			for place, n := range arrived {
+				require.Equal(t, txOf[place], txOf[n], "output %d arrived in place of %d", n, place)
+			}
 			slices.Sort(arrived)
 		}
 		require.Equal(t, want, arrived, "outputs of ConsumeTx")
@@ -68,21 +73,23 @@ func TestConsumeTxIntoSmallQueue(t *testing.T) {
 	}, javaBrokers()...)
 }
 
-// takePaddedNumbers empties the log, and returns the numbers that the client has sent as texts padded with spaces.
-// A number that was sent again after a rollback counts only the last time.
-func (l *frameLog) takePaddedNumbers() (numbers []int) {
+// transactedNumbers returns the numbers that the client has sent in transactions, as texts padded with spaces,
+// and the transaction of each. A number that was sent again after a rollback counts only the last time.
+func (l *frameLog) transactedNumbers() (numbers []int, txOf map[int]string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	text := regexp.MustCompile(`^client: 005314.*?005377b1.{8}((?:3\d)+)20`) // a transfer with a long string as its value
+	txOf = map[int]string{}
+	// This matches a transfer with a transactional state, a header, and a long string as its value.
+	text := regexp.MustCompile(`^client: 005314.*?005334(.*?)005370.*?005377b1.{8}((?:3\d)+)20`)
 	for _, line := range l.lines {
 		if match := text.FindStringSubmatch(line); match != nil {
-			n := must(strconv.Atoi(string(must(hex.DecodeString(match[1])))))
+			n := must(strconv.Atoi(string(must(hex.DecodeString(match[2])))))
 			numbers = slices.DeleteFunc(numbers, func(earlier int) bool { return earlier == n })
 			numbers = append(numbers, n)
+			txOf[n] = match[1]
 		}
 	}
-	l.lines = nil
-	return numbers
+	return numbers, txOf
 }
 
 // The queue is full most of the time, but never for long. ActiveMQ Classic then rejects sends of a
