@@ -35,8 +35,8 @@ type Tx struct {
 }
 
 // Transact calls f, and if f returns nil, sends the messages of the Tx in one transaction: either all of them
-// arrive, or none. Messages to one destination keep their order, with the same exception as in
-// [Client.SendAll]. Transact calls f at most once, and returns any error from f unchanged.
+// arrive, or none. Messages to one destination keep their order, unless ActiveMQ Classic's memory is full
+// (see [Client.SendAll]). Transact calls f at most once, and returns any error from f unchanged.
 // docs/transactions.md describes the guarantees.
 //
 // Any other error matches either [ErrNotSent] or [ErrOutcomeUnknown]. The outcome is unknown if, for example,

@@ -157,13 +157,16 @@ func (c *client) reordersDuringRetry(t *testing.T, q node, others int, firstSeq 
 // reordersLongBatch sends 40 MB of one group in a single SendAll, faster than its consumer works, and reports
 // whether any message overtakes.
 func (c *client) reordersLongBatch(t *testing.T, q node) bool {
-	l := newGroupLog(func(string, int32) bool {
-		time.Sleep(10 * time.Millisecond)
+	l := newGroupLog(func(_ string, seq int32) bool {
+		if seq == 1 {
+			time.Sleep(silence) // a head start for the sender, in case the broker's disk is slow
+		}
+		time.Sleep(3 * time.Millisecond)
 		return false
 	})
 	l.replica(t, c.service(t), q, amqpjms.ConsumeOptions{})
-	ms := make([]*amqpjms.Message, 800)
-	body := amqpjms.NewText(strings.Repeat("x", 50_000)).Body
+	ms := make([]*amqpjms.Message, 2000) // more than can be in flight, so that new ones arrive while others wait for room
+	body := amqpjms.NewText(strings.Repeat("x", 20_000)).Body
 	for i := range ms {
 		ms[i] = inGroup("group", int32(i+1))
 		ms[i].Body = body

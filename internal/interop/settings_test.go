@@ -7,7 +7,6 @@ package interop
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"slices"
@@ -54,26 +53,25 @@ func TestSettingsOfClassic(t *testing.T) {
 	})
 }
 
-// The broker has a seventh of its default memory, so that smaller backlogs fill it.
+// The broker has little memory for messages, so that two modest backlogs nearly fill it.
 func TestSettingsForBacklogsAtClassic(t *testing.T) {
 	t.Parallel()
 	const entry = `<policyEntry queue=">" `
 	const memory = `<!-- inside <broker> -->
 		<systemUsage><systemUsage><memoryUsage><memoryUsage limit="100 mb"/></memoryUsage></systemUsage></systemUsage>`
-	withBacklogs := func(t *testing.T, attributes string, megabytes ...int) configured {
-		c := classicWith(t, memory, strings.Replace(recommended(t, "classic.md"), entry, entry+attributes, 1))
-		for i, n := range megabytes {
-			require.NoError(t, c.service(t).sendMegabytes(t, c.queue(t, fmt.Sprint("backlog", i)), n, 0))
-		}
+	withBacklogs := func(t *testing.T, attribute string) configured {
+		c := classicWith(t, memory, strings.Replace(recommended(t, "classic.md"), entry, entry+attribute, 1))
+		s := c.service(t)
+		require.NoError(t, s.sendMegabytes(t, c.queue(t, "first"), 80, 0))
+		require.NoError(t, s.sendMegabytes(t, c.queue(t, "second"), 28, 0))
 		return c
 	}
 	t.Run("without", func(t *testing.T) {
-		c := withBacklogs(t, "", 80, 28)
+		c := withBacklogs(t, "")
 		require.True(t, c.reordersLongBatch(t, c.queue(t, "orders")))
 	})
 	t.Run("with", func(t *testing.T) {
-		attributes := manualBlock(t, "classic.md", "Large backlogs")
-		c := withBacklogs(t, attributes, 80, 80, 28) // which nearly fill the memory even so, so that both attributes matter
+		c := withBacklogs(t, manualBlock(t, "classic.md", "Large backlogs"))
 		require.False(t, c.reordersLongBatch(t, c.queue(t, "orders")))
 		c.requireOrderAcrossReplicas(t, c.queue(t, "groups"))
 	})
