@@ -80,7 +80,7 @@ func (l *frameLog) transactedNumbers() (numbers []int, txOf map[int]string) {
 	defer l.mu.Unlock()
 	txOf = map[int]string{}
 	// This matches a transfer with a transactional state, a header, and a long string as its value.
-	text := regexp.MustCompile(`^client: 005314.*?005334(.*?)005370.*?005377b1.{8}((?:3\d)+)20`)
+	text := regexp.MustCompile(`^client: 005314(?:..)*?005334((?:..)*?)005370(?:..)*?005377b1.{8}((?:3\d)+)20`)
 	for _, line := range l.lines {
 		if match := text.FindStringSubmatch(line); match != nil {
 			n := must(strconv.Atoi(string(must(hex.DecodeString(match[2])))))
