@@ -176,6 +176,17 @@ func (c *client) reordersLongBatch(t *testing.T, q node) bool {
 	return l.reordered(t, len(ms)) > 0
 }
 
+// reordersModes sends a group whose messages use the modes in turn, and reports whether any message overtakes.
+func (c *client) reordersModes(t *testing.T, q node, modes ...amqpjms.DeliveryMode) bool {
+	const messages = 10
+	s, l := c.service(t), newGroupLog(func(string, int32) bool { return false })
+	for i := range messages {
+		s.send(t, amqpjms.Producer{Destination: q.destination, Mode: modes[i%len(modes)]}, inGroup("group", int32(i+1)))
+	}
+	l.replica(t, s, q, amqpjms.ConsumeOptions{})
+	return l.reordered(t, messages) > 0
+}
+
 // checkOrderAfterReconnect drops the connection of the only consumer while it retries a message. The consumer
 // reconnects, and the group's next messages are sent, before the broker notices.
 func (c *client) checkOrderAfterReconnect(t *testing.T, q node, wantOrder bool) {
@@ -239,4 +250,16 @@ func (c *client) checkBacklogOfOneGroup(t *testing.T, backlog int) {
 			require.EqualValues(t, test.want, l.handled.Load())
 		})
 	}
+}
+
+// startBehindFailingGroup sends 3,000 messages of a failing group and one of a healthy group. Then it starts a
+// consumer whose window has room for them all.
+func (c *client) startBehindFailingGroup(t *testing.T, q node) *groupLog {
+	s, l := c.service(t), newGroupLog(func(group string, _ int32) bool { return group == "failing" })
+	for sent := 0; sent < 3000; sent += 500 {
+		s.sendGroup(t, q, "failing", sent+1, sent+500)
+	}
+	s.sendGroup(t, q, "healthy", 1, 1)
+	l.replica(t, s, q, amqpjms.ConsumeOptions{Held: 4000})
+	return l
 }

@@ -20,7 +20,7 @@ import (
 
 func TestSettingsOfClassic(t *testing.T) {
 	t.Parallel()
-	c := classicWith(t, recommended(t, "classic.md"))
+	c := classicWith(t, recommended(t, "classic.md"), `<!-- inside <policyEntries> --><policyEntry queue="large-pages" maxPageSize="4000"/>`)
 	plain := installedActiveMQ().site(t)
 	t.Run("delay", func(t *testing.T) { c.requireDelay(t, c.queue(t, "delay")) })
 	t.Run("3000 groups", func(t *testing.T) { c.requireOrderAcrossReplicas(t, c.queue(t, "orders")) })
@@ -35,6 +35,17 @@ func TestSettingsOfClassic(t *testing.T) {
 		require.False(t, c.reordersDuringRetry(t, c.queue(t, "one"), 0, 1), "numbered from 1")
 	})
 	t.Run("backlog of one group", func(t *testing.T) { c.checkBacklogOfOneGroup(t, 460) })
+	t.Run("backlog before the consumer", func(t *testing.T) {
+		byDefault := c.startBehindFailingGroup(t, c.queue(t, "default-pages"))
+		withLargePages := c.startBehindFailingGroup(t, c.queue(t, "large-pages"))
+		require.Eventually(t, func() bool { return withLargePages.handled.Load() == 1 }, 2*patience, time.Millisecond)
+		time.Sleep(silence)
+		require.Zero(t, byDefault.handled.Load())
+	})
+	t.Run("delivery modes", func(t *testing.T) {
+		require.True(t, c.reordersModes(t, c.queue(t, "mixed"), amqpjms.Persistent, amqpjms.NonPersistent))
+		require.False(t, c.reordersModes(t, c.queue(t, "unmixed"), amqpjms.NonPersistent))
+	})
 	t.Run("tcpNoDelay", func(t *testing.T) { c.server.process.waitFor(t, "TCP_NODELAY true", patience) })
 	t.Run("maxFrameSize", func(t *testing.T) {
 		s, q := c.service(t), c.queue(t, "large")
