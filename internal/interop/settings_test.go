@@ -39,6 +39,7 @@ func TestSettingsOfClassic(t *testing.T) {
 		byDefault := c.startBehindFailingGroup(t, c.queue(t, "default-pages"))
 		withLargePages := c.startBehindFailingGroup(t, c.queue(t, "large-pages"))
 		require.Eventually(t, func() bool { return withLargePages.handled.Load() == 1 }, 2*patience, time.Millisecond)
+		awaitCount(t, &byDefault.arrived, 1)
 		time.Sleep(silence)
 		require.Zero(t, byDefault.handled.Load())
 	})
