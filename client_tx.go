@@ -35,9 +35,9 @@ type Tx struct {
 }
 
 // Transact calls f, and if f returns nil, sends the messages of the Tx in one transaction: either all of them
-// arrive, or none. Messages to one destination keep their order, although ActiveMQ Classic can reorder them
-// when the queue or broker reaches its memory limit (see "Large backlogs" in docs/classic.md). Transact calls f
-// at most once, and returns any error from f unchanged. docs/transactions.md describes the guarantees.
+// arrive, or none. Messages to one destination are sent in order, but the broker can reorder them, as
+// docs/groups.md explains. Transact calls f at most once, and returns any error from f unchanged.
+// docs/transactions.md describes the guarantees.
 //
 // Any other error matches either [ErrNotSent] or [ErrOutcomeUnknown]. The outcome is unknown if, for example,
 // the commit received no response. The transaction fails if a destination accepts nothing for 5 s although the

@@ -316,6 +316,9 @@ func (c *committer) blame(ctx context.Context, r *txRoute) {
 // A failure proves nothing if the destination has already taken an output of another unit, because uncommitted
 // messages can fill a queue. The failed unit and all later units then wait for another transaction, which keeps
 // their order, and later transactions send less to that destination.
+//
+// Only earlier outputs count. If ActiveMQ Classic lets later ones overtake a waiting output and fill the queue,
+// the waiting output fails as it would at any full queue.
 func (r *txRoute) crowding() (index, takenBytes int) {
 	var first *txUnit // from which the destination took an output
 	for i, v := range r.verdicts {

@@ -60,8 +60,8 @@ func TestConsumeTxIntoSmallQueue(t *testing.T) {
 		sent, txOf := log.transactedNumbers()
 		require.Equal(t, want, sent, "outputs as sent")
 		if s.broker.product == activeMQ().product {
-			// Classic lets a message overtake one that waits for room (see TestSettingsForBacklogsAtClassic),
-			// but that can only reorder the outputs within a transaction.
+			// Classic lets a message overtake one that waits for room (see TestSettingsForBacklogsAtClassic).
+			// The transactions themselves must still arrive in order.
 			for place, n := range arrived {
 				require.Equal(t, txOf[place], txOf[n], "output %d arrived in place of %d", n, place)
 			}
