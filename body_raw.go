@@ -94,7 +94,7 @@ func (m *RawMessage) kind() (MessageKind, error) {
 	return b.Kind(), nil
 }
 
-// hasStringBody reports whether the body is a string that is not annotated as another kind than TextMessage.
+// hasStringBody reports whether the body is a string that is not annotated as a kind other than TextMessage.
 // That is how JMS clients send text. m may be nil.
 func (m *RawMessage) hasStringBody() bool {
 	if m == nil || len(m.Body) == 0 {

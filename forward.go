@@ -37,7 +37,7 @@ type Forwarder struct {
 	// only a message without a header; see [HeaderFrom].
 	NodeDefault DeliveryMode
 
-	// Served says that messages have already waited on From. Their delay is removed, due or not.
+	// Served says that From has already held the messages back. Their delay is removed, due or not.
 	//
 	// Deprecated: A delivery time in the past has no effect. Use a [Change] to remove any other.
 	Served bool `json:",omitzero"`
