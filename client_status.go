@@ -25,7 +25,7 @@ type Status struct {
 
 	// Blocked measures backpressure. It is how long the oldest waiting send has waited for the broker to take
 	// more messages, or 0 if no send is waiting. Waiting for a connection or an outcome does not count, so a
-	// full queue on ActiveMQ Classic does not show up here. Blocked does not affect Err.
+	// full queue on ActiveMQ Classic may not show up here. Blocked does not affect Err.
 	Blocked time.Duration
 
 	Consumers []ConsumerStatus // the running consumers, oldest first
