@@ -22,6 +22,6 @@ func TestRabbitSourceKind(t *testing.T) {
 		{"4.3.0", "move", nil, sourceQueue},
 		{"4.3.0", "copy", nil, sourceStream},
 	} {
-		assert.Equal(t, row.want, rabbitSourceKind(row.version, row.mode, row.capabilities), "%+v", row)
+		assert.Equal(t, row.want, rabbitSourceKind(announcedVersion(map[string]any{"version": row.version}), row.mode, row.capabilities), "%+v", row)
 	}
 }
