@@ -3,6 +3,7 @@ package clienttest
 import (
 	"context"
 	"io"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -187,5 +188,33 @@ func TestWindowDoesNotReadPastSuspect(t *testing.T) {
 		})
 		time.Sleep(map[bool]time.Duration{true: 4 * time.Second, false: 14 * time.Second}[fresh])
 		assert.LessOrEqual(t, g.consumer().Held, 18)
+	})
+}
+
+// To keep a group in order on Classic, the Client fills its window while no handler may start. That is not a stall.
+func TestCatchingUpIsNotLoggedAsAStall(t *testing.T) {
+	type row struct {
+		returns   int
+		interrupt func(g *rig, cancel func())
+	}
+	withRigs(t, map[string]row{
+		"at a cancellation": {0, func(_ *rig, cancel func()) { cancel() }},
+		"at Close":          {0, func(g *rig, _ func()) { require.NoError(g.t, g.Close(g.t.Context())) }},
+		"after a reconnect": {2, func(g *rig, _ func()) { g.broker.Cut() }},
+	}, func(t *testing.T, g *rig, row row) {
+		g.classic()
+		g.dial()
+		groups := make([]string, 1000)
+		for i := range groups {
+			groups[i] = strconv.Itoa(i) + "/1"
+		}
+		g.publishReturned("q", row.returns, groups...)
+		ctx, cancel := context.WithCancel(t.Context())
+		result := inBackground(func() error { return g.Consume(ctx, fromQueue("q"), nil, taking(time.Second)) })
+		row.interrupt(g, cancel)
+		time.Sleep(10 * time.Second)
+		cancel()
+		require.NoError(t, <-result)
+		require.NotContains(t, g.logs.String(), "stalled")
 	})
 }
