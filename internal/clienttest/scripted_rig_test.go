@@ -136,6 +136,13 @@ func (p *scriptedPeer) dial() {
 	require.NoError(p.t, err)
 }
 
+// keepLogs returns the log of the Client. Call it before dial.
+func (p *scriptedPeer) keepLogs() *journal {
+	logs := new(journal)
+	p.options.Logger = slog.New(slog.NewTextHandler(logs, nil))
+	return logs
+}
+
 // write sends frames in one write. Their kind is 0 for AMQP, and 1 for SASL.
 func (p *scriptedPeer) write(kind byte, channel uint16, bodies ...string) {
 	p.out <- encodeFrames(kind, channel, bodies...)
