@@ -98,3 +98,50 @@ func sendNumbered(client *amqpjms.Client, to amqpjms.Destination, group string, 
 		}
 	}
 }
+
+// A Key that puts all messages in one group keeps later messages from overtaking a retry. With several
+// replicas, the queue also needs an exclusive consumer; see docs/groups.md.
+func ExampleClient_Consume_totalOrder() {
+	broker := amqpjmstest.NewBroker()
+	defer broker.Close()
+	ctx := context.Background()
+	client, err := amqpjms.Dial(ctx, "amqp://test", broker.Options())
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(ctx)
+	ledger := amqpjms.Queue.Named("ledger")
+	for _, text := range []string{"open", "deposit", "close"} {
+		_, err := client.Send(ctx, amqpjms.Producer{Destination: ledger}, amqpjms.NewText(text))
+		if err != nil {
+			log.Fatal(err)
+		}
+	}
+
+	options := &amqpjms.ConsumeOptions{Limit: 3}
+	options.Key = func(amqpjms.View) (amqpjms.GroupKey, error) {
+		return amqpjms.GroupKeyFrom("all")
+	}
+	failed := false
+	err = client.Consume(ctx, amqpjms.Consumer{Destination: ledger}, options, func(_ context.Context, v amqpjms.View) error {
+		text, err := v.Text()
+		if err != nil {
+			return amqpjms.Permanent(err)
+		}
+		if !failed {
+			failed = true
+			fmt.Println("failed:", text.Or(""))
+			return errors.New("the database is busy")
+		}
+		fmt.Println("handled:", text.Or(""))
+		return nil
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	// Output:
+	// failed: open
+	// handled: open
+	// handled: deposit
+	// handled: close
+}
