@@ -1,0 +1,158 @@
+//go:build interop
+
+// This file sends to a Classic whose destinations have a small memoryLimit.
+
+package interop
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+const reorderWarning = "has probably reordered"
+
+func tunedClassic(t *testing.T, blocks ...string) configured {
+	const connector = `<!-- inside <transportConnectors> --><transportConnector uri="amqp://0.0.0.0:5672"/>`
+	return activeMQ().withXML(t, "ConfiguredActiveMQ", "tuned-classic.xml", append(blocks, connector))
+}
+
+func TestTunedClassic(t *testing.T) {
+	t.Parallel()
+	c := tunedClassic(t)
+	t.Run("a reordered outbox is logged", func(t *testing.T) {
+		for try := range 5 { // Classic reorders nearly every time
+			relay := c.service(t)
+			if c.relayReorders(t, relay, c.queue(t, fmt.Sprint("outbox", try))) {
+				require.True(t, relay.log.contains(reorderWarning), "the log has the warning")
+				return
+			}
+		}
+		t.Fatal("Classic has kept the order")
+	})
+	t.Run("without the limit, an outbox keeps its order", func(t *testing.T) {
+		relay := c.service(t)
+		require.False(t, c.relayReorders(t, relay, c.queue(t, "unlimited.outbox")))
+		require.False(t, relay.log.contains(reorderWarning))
+	})
+	t.Run("healthy sends are not logged", func(t *testing.T) {
+		s, queue, topic := c.service(t), c.queue(t, "unlimited.healthy"), c.topic(t, "unlimited.healthy")
+		s.mailbox(t, queue.consumer())
+		s.mailbox(t, topic.consumer())
+		ms := slices.Repeat([]*amqpjms.Message{amqpjms.NewText("healthy")}, 300)
+		var senders sync.WaitGroup
+		for _, to := range []node{queue, topic} {
+			for _, p := range []amqpjms.Producer{{}, {}, {Mode: amqpjms.NonPersistent}, {DeliveryDelay: time.Second}} {
+				p.Destination = to.destination
+				senders.Go(func() {
+					_, err := s.SendAll(limitedTo(t, 12*patience), p, ms)
+					assert.NoError(t, err)
+				})
+			}
+		}
+		senders.Wait()
+		require.False(t, s.log.contains(reorderWarning))
+	})
+	t.Run("a shutdown is not logged as a stall", func(t *testing.T) {
+		s, q := c.service(t), c.queue(t, "unlimited.backlog")
+		s.sendRound(t, q, "group", 1000, 1)
+		in := s.start(t, q.consumer(), amqpjms.ConsumeOptions{}, func(context.Context, amqpjms.View) error {
+			time.Sleep(100 * time.Millisecond)
+			return nil
+		})
+		in.next(t)
+		in.stop()
+		require.False(t, s.log.contains("stalled"))
+	})
+}
+
+// relayReorders sends 20 MB of grouped rows as an outbox relay does, in batches, to a slow consumer. It requires that
+// every row arrives, and reports whether any group was out of order.
+func (c *client) relayReorders(t *testing.T, relay service, q node) bool {
+	const rows, batch, groups = 1000, 500, 10
+	l := newGroupLog(func(_ string, seq int32) bool {
+		if seq == 1 {
+			time.Sleep(time.Second / 2) // a head start for the relay, in case the broker's disk is slow
+		}
+		time.Sleep(20 * time.Millisecond)
+		return false
+	})
+	l.replica(t, c.service(t), q, amqpjms.ConsumeOptions{})
+	body := amqpjms.NewText(strings.Repeat("x", 20_000)).Body
+	outbox := make([]*amqpjms.Message, rows)
+	for i := range outbox {
+		outbox[i] = inGroup(fmt.Sprint(i%groups), int32(i/groups+1))
+		outbox[i].Body = body
+	}
+	for ms := range slices.Chunk(outbox, batch) {
+		_, err := relay.SendAll(limitedTo(t, 12*patience), q.producer(), ms)
+		require.NoError(t, err)
+	}
+	return l.reordered(t, rows) > 0
+}
+
+func TestTunedClassicRefusesWhenFull(t *testing.T) {
+	t.Parallel()
+	c := tunedClassic(t, `<!-- inside <broker> --><systemUsage><systemUsage sendFailIfNoSpace="true"/></systemUsage>`)
+	large := amqpjms.NewText(strings.Repeat("x", 600_000))
+	// fill sends until the broker refuses a message, and returns how many it has accepted.
+	fill := func(t *testing.T, s service, to amqpjms.Destination, want error) (accepted int) {
+		for ; accepted < 50; accepted++ {
+			if _, err := s.Send(patiently(t), amqpjms.Producer{Destination: to}, large); err != nil {
+				require.ErrorIs(t, err, amqpjms.ErrNotAccepted)
+				require.ErrorIs(t, err, want)
+				return accepted
+			}
+		}
+		t.Fatal("the broker has refused nothing")
+		return 0
+	}
+	// hold attaches a consumer that accepts nothing, so that its messages stay in the broker's memory.
+	hold := func(t *testing.T, s service, from node) {
+		s.start(t, from.consumer(), amqpjms.ConsumeOptions{Held: 2}, func(context.Context, amqpjms.View) error {
+			<-t.Context().Done()
+			return nil
+		}).attached(t, 1)
+	}
+
+	// Classic chooses the order of the parts, so the part with room has the refused message in only some of these.
+	arrived := 0
+	for _, test := range []struct {
+		name               string
+		to, full, withRoom node
+	}{
+		{"composite queue", c.queue(t, "composite"), c.queue(t, "limited.part"), c.queue(t, "unlimited.part")},
+		{"list", c.queue(t, "unlimited.listed,listed"), c.queue(t, "listed"), c.queue(t, "unlimited.listed")},
+		{"virtual topic", c.topic(t, "VirtualTopic.news"), c.queue(t, "Consumer.a.VirtualTopic.news"), c.queue(t, "Consumer.unlimited.VirtualTopic.news")},
+		{"subscriber of a virtual topic", c.topic(t, "VirtualTopic.own"), c.topic(t, "VirtualTopic.own"), c.queue(t, "Consumer.unlimited.VirtualTopic.own")},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			s := c.service(t)
+			hold(t, s, test.full)
+			s.requireEmpty(t, test.withRoom) // which creates the queue
+			accepted := fill(t, s, test.to.destination, amqpjms.ErrOutcomeUnknown)
+			arrived += len(s.takeTexts(t, test.withRoom)) - accepted
+		})
+	}
+	require.GreaterOrEqual(t, arrived, 2, "refused messages that arrived")
+
+	for name, to := range map[string]node{"queue": c.queue(t, "plain"), "queue with options": c.queue(t, "options?a=b"), "topic": c.topic(t, "plain")} {
+		t.Run(name, func(t *testing.T) {
+			s := c.service(t)
+			hold(t, s, to)
+			fill(t, s, to.destination, amqpjms.ErrNotSent)
+		})
+	}
+	t.Run("temporary queue", func(t *testing.T) {
+		open := must(amqpjms.Consumer{Peer: c.broker.peer, Destination: amqpjms.Destination{Kind: amqpjms.TemporaryQueue}}.Open(patiently(t), c.conn, 1, 50))
+		fill(t, c.service(t), open.Destination, amqpjms.ErrNotSent)
+	})
+}
