@@ -245,3 +245,19 @@ func TestClientRefusesForwardedDelayThatAJobIDCancels(t *testing.T) {
 		require.ErrorContains(t, err, "scheduledJobId")
 	})
 }
+
+// Brokers read these names only as annotations, so escaping them or wrapping the value would deliver the message at once.
+func TestPropertyNamedLikeADelayPointsToDeliveryDelay(t *testing.T) {
+	withRigs(t, map[string]string{
+		"absolute": "x-opt-delivery-time", "relative": "x-opt-delivery-delay", "Service Bus": "x-opt-scheduled-enqueue-time",
+	}, func(t *testing.T, g *rig, name string) {
+		g.dial()
+		properties := []amqpjms.Entry{{Name: name, Value: int64(5000)}}
+		_, sent := g.Send(t.Context(), toQueue("q"), &amqpjms.Message{Properties: properties})
+		resent := g.Resend(t.Context(), amqpjms.Queue.Named("q"), viewOfSent(amqpjms.NewText("")), &amqpjms.ResendOptions{Properties: properties})
+		for _, err := range []error{sent, resent, amqpjms.Editor{}.SetProperty(new(amqp.Message), name, int64(5000))} {
+			require.ErrorContains(t, err, "DeliveryDelay")
+			require.NotRegexp(t, "ValueOf|Escape", err.Error())
+		}
+	})
+}
