@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"sync/atomic"
+	"time"
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
@@ -81,6 +82,27 @@ func ExampleClient_Consume_consumerTimeout() {
 		log.Println(v.Text())
 		return nil
 	})
+	if err != nil {
+		log.Print(err)
+	}
+}
+
+// From RabbitMQ 4.4, a quorum queue can delay a message. Other queues deliver it at once, so the Client
+// sends delays only if its Peer allows them.
+func ExampleClient_Send_rabbitMQDelay() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	peer := amqpjms.RabbitMQ()
+	peer.Delay = amqpjms.DelayAbsolute
+	peer.TemporaryQueues = true // for Request
+	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", &amqpjms.ClientOptions{Peer: peer})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(context.Background())
+
+	reminders := amqpjms.Producer{Destination: amqpjms.Queue.Named("reminders"), DeliveryDelay: time.Hour}
+	_, err = client.Send(ctx, reminders, amqpjms.NewText("Your parcel is waiting."))
 	if err != nil {
 		log.Print(err)
 	}
