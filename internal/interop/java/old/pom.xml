@@ -19,10 +19,10 @@
       <dependencies>
         <dependency><groupId>org.apache.activemq</groupId><artifactId>activemq-broker</artifactId><version>${release}</version></dependency>
         <dependency><groupId>org.apache.activemq</groupId><artifactId>activemq-amqp</artifactId><version>${release}</version></dependency>
-        <dependency><groupId>org.apache.activemq</groupId><artifactId>activemq-kahadb-store</artifactId><version>${release}</version></dependency>
+        <dependency><groupId>org.apache.activemq</groupId><artifactId>activemq-kahadb-store</artifactId><version>${modules}</version></dependency>
         <dependency><groupId>org.apache.activemq</groupId><artifactId>activemq-stomp</artifactId><version>${release}</version></dependency>
-        <dependency><groupId>org.apache.activemq</groupId><artifactId>activemq-spring</artifactId><version>${release}</version></dependency>
-        <dependency><groupId>org.springframework</groupId><artifactId>spring-context</artifactId><version>5.3.39</version></dependency>
+        <dependency><groupId>org.apache.activemq</groupId><artifactId>activemq-spring</artifactId><version>${modules}</version></dependency>
+        <dependency><groupId>org.springframework</groupId><artifactId>spring-context</artifactId><version>${spring}</version></dependency>
       </dependencies>
     </profile>
     <profile>
