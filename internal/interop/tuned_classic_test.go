@@ -74,15 +74,12 @@ func TestTunedClassic(t *testing.T) {
 	})
 }
 
-// relayReorders sends 20 MB of grouped rows as an outbox relay does, in batches, to a slow consumer. It requires that
+// relayReorders sends 40 MB of grouped rows as an outbox relay does, in batches, to a slow consumer. It requires that
 // every row arrives, and reports whether any group was out of order.
 func (c *client) relayReorders(t *testing.T, relay service, q node) bool {
-	const rows, batch, groups = 1000, 500, 10
-	l := newGroupLog(func(_ string, seq int32) bool {
-		if seq == 1 {
-			time.Sleep(time.Second / 2) // a head start for the relay, in case the broker's disk is slow
-		}
-		time.Sleep(20 * time.Millisecond)
+	const rows, batch, groups = 2000, 1000, 10
+	l := newGroupLog(func(string, int32) bool {
+		time.Sleep(20 * time.Millisecond) // slow but steady, so that room appears while some sends wait and others arrive
 		return false
 	})
 	l.replica(t, c.service(t), q, amqpjms.ConsumeOptions{})
