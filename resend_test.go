@@ -158,7 +158,7 @@ func TestResendWritesTimes(t *testing.T) {
 			wantAnnotated: amqp.Annotations{"x-opt-scheduled-enqueue-time": *at(1000)}},
 		{name: "it removes a job id that would cancel it", next: ActiveMQ(), options: ResendOptions{DeliveryDelay: time.Second},
 			properties: map[string]any{"scheduledJobId": "7"}, wantAnnotated: amqp.Annotations{"x-opt-delivery-time": int64(sent + 1000)}},
-		{name: "RabbitMQ cannot delay", next: RabbitMQ(), options: ResendOptions{DeliveryDelay: time.Second}, wantErr: ErrUnsupported},
+		{name: "the next peer cannot delay", next: RabbitMQ(), options: ResendOptions{DeliveryDelay: time.Second}, wantErr: ErrUnsupported},
 		{name: "a relative delay ends after the creation-time", fields: amqp.MessageProperties{CreationTime: at(-3000)},
 			annotated: amqp.Annotations{"x-opt-delivery-delay": int64(8000)}, wantAnnotated: amqp.Annotations{"x-opt-delivery-time": int64(sent + 5000)}},
 		{name: "so does the property, if it is the peer's form", from: delaying(DelayProperty), fields: amqp.MessageProperties{CreationTime: at(-3000)},

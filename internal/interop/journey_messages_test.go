@@ -82,7 +82,7 @@ func journeyMessages() (all []journeyMessage) {
 }
 
 // startsAt reports whether a broker can be the first to get the message. Only Classic keeps a message
-// with a ttl of 0. RabbitMQ cannot delay, and refuses a message of Qpid JMS that has no body.
+// with a ttl of 0. RabbitMQ 4.2 cannot delay, and refuses a message of Qpid JMS that has no body.
 func (m journeyMessage) startsAt(b broker) bool {
 	if m.sender == sentWithZeroTTL {
 		return b.product == activeMQ().product

@@ -108,7 +108,7 @@ var errJourneyRejected = errors.New("the broker has not accepted it")
 
 // passOn passes a message on, checks the result of the call, and notes what must arrive.
 //
-// Only a delay that is not over excuses anything. RabbitMQ cannot delay, so the library must refuse the
+// Only a delay that is not over excuses anything. RabbitMQ 4.2 cannot delay, so the library must refuse the
 // message. On Broker-J a default queue rejects it, and a topic discards it, of which the Client must warn.
 func (v *journeyVisit) passOn(t *testing.T, way journeyWay, m arrivedTraveler, r *journeyRoute) {
 	t.Helper()
