@@ -6,7 +6,10 @@ import (
 	"go/token"
 	"go/types"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -66,4 +69,42 @@ func (emptyPackages) Import(path string) (*types.Package, error) {
 	p := types.NewPackage(path, strings.TrimPrefix(filepath.Base(path), "go-"))
 	p.MarkComplete()
 	return p, nil
+}
+
+func TestInternalReadmeSaysWhatShips(t *testing.T) {
+	listed := map[string][]string{} // packages by heading
+	var all []string
+	for _, section := range strings.Split(filesMatching(t, "internal/README.md")["internal/README.md"], "\n## ")[1:] {
+		heading, _, _ := strings.Cut(section, "\n")
+		for _, firstCell := range regexp.MustCompile(`(?m)^\|[^|]*`).FindAllString(section, -1) {
+			for _, name := range markdownCode.FindAllString(firstCell, -1) {
+				listed[heading] = append(listed[heading], strings.Trim(name, "`"))
+			}
+		}
+		all = append(all, listed[heading]...)
+	}
+	library, forTests := listed["Shipped with amqpjms"], listed["Shipped only with amqpjmstest"]
+	assert.ElementsMatch(t, internalImports(t, "."), library, "go list (A) and internal/README.md (B)")
+	assert.ElementsMatch(t, internalImports(t, "./amqpjmstest"), slices.Concat(library, forTests), "go list (A) and internal/README.md (B)")
+	assert.Len(t, slices.Compact(slices.Sorted(slices.Values(all))), len(all), "a package is listed twice")
+
+	entries, err := os.ReadDir("internal")
+	require.NoError(t, err)
+	for _, entry := range entries {
+		if entry.IsDir() {
+			assert.Contains(t, all, entry.Name())
+		}
+	}
+}
+
+// internalImports returns the packages below internal/ that a package imports, directly or not.
+func internalImports(t *testing.T, pkg string) (names []string) {
+	out, err := exec.Command("go", "list", "-deps", pkg).Output()
+	require.NoError(t, err)
+	for path := range strings.FieldsSeq(string(out)) {
+		if _, name, ok := strings.Cut(path, "/amqpjms/internal/"); ok {
+			names = append(names, name)
+		}
+	}
+	return names
 }
