@@ -13,8 +13,9 @@ import (
 
 // A resequencer applies each group's events once and in order, even if they arrive early or twice.
 //
-// Its map and mutex stand in for a database that all replicas share. There, lock the group's row, and
-// commit the stored event, the applied events and the new number in one transaction before you return nil.
+// Its map and mutex stand in for a database that all replicas share. There, first insert the group's row
+// if it is missing, as with ON CONFLICT DO NOTHING, and then lock it: a lock on a missing row excludes nobody.
+// Commit the stored event, the applied events and the new number in one transaction before you return nil.
 type resequencer struct {
 	apply func(group, event string)
 
