@@ -8,13 +8,12 @@ import (
 	"github.com/Azure/go-amqp"
 )
 
-// A workLink is the link of a run: a usersLink, or a receiver of a Client. Only one goroutine at a time
-// takes messages from it.
+// A workLink is a usersLink or a Client's receiver. Only one goroutine at a time may receive from it.
 type workLink interface {
 	prefetched() *work // nil if no message has arrived
 	receive(context.Context) (*work, error)
 	issueCredit(uint32) error
-	granted() int64 // all credit so far, less what the answers to drains have taken back
+	granted() int64 // total credit issued, minus credit revoked by drains
 	withdrawCredit(context.Context) error
 	settle(context.Context, []*work, amqp.DeliveryState) error
 }
@@ -56,7 +55,7 @@ func (l *usersLink) settle(ctx context.Context, works []*work, state amqp.Delive
 	return settleWith(ctx, l.workSource, works[0].message, state) // Run has no batches
 }
 
-// isCondition reports whether err holds an error of the peer with one of the conditions.
+// isCondition reports whether err wraps an amqp.Error with one of the conditions.
 func isCondition(err error, conditions ...amqp.ErrCond) bool {
 	var remote *amqp.Error
 	return errors.As(err, &remote) && slices.Contains(conditions, remote.Condition)

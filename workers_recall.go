@@ -7,14 +7,14 @@ import (
 	"sync"
 )
 
-// A recallWatch tells the user of messages that the broker has taken back after its consumer timeout; see
+// A recallWatch warns the user when the broker takes back a message after its consumer timeout; see
 // Peer.recallsMessages.
 //
-// It only tells. Attaching again would lose the held messages that have expired, and reorder groups. Settling the old
-// delivery and adopting the next could mistake one message for another.
+// It does not try to recover. Reattaching would reorder groups and lose any held messages that have expired. Settling
+// the old delivery and adopting the next could mistake one message for another.
 type recallWatch struct {
 	run    *workRun
-	warned *sync.Once // of the call of Consume
+	warned *sync.Once // once per Consume call
 }
 
 const (
@@ -22,8 +22,7 @@ const (
 	errRecalled  = reason("stalled: a message keeps failing past the queue's consumer timeout, and the broker sends no more until the Client is done with that message: " + recallRemedy)
 )
 
-// attempted warns if the broker has taken back a message whose attempt has just ended, in whatever way. The run's lock
-// is not held.
+// attempted warns if the broker has recalled w. It is called after every attempt, without the run's lock.
 func (c *recallWatch) attempted(ctx context.Context, w *work) {
 	if c == nil || !c.run.transport.Recalled(&w.delivery) {
 		return
@@ -34,7 +33,7 @@ func (c *recallWatch) attempted(ctx context.Context, w *work) {
 	})
 }
 
-// stalls reports whether the broker waits for the outcome of a message that has failed and is being retried.
+// stalls reports whether the broker is waiting for the outcome of a recalled message that is being retried.
 func (c *recallWatch) stalls() bool {
 	if c == nil {
 		return false
@@ -42,7 +41,7 @@ func (c *recallWatch) stalls() bool {
 	r := c.run
 	tasks := slices.Concat(slices.Collect(maps.Keys(r.running)), slices.Collect(maps.Keys(r.paused)), r.queue.due)
 	return slices.ContainsFunc(tasks, func(t *task) bool {
-		w := t.works[0] // the oldest, which has the count for a batch
+		w := t.works[0] // the oldest message holds the batch's count
 		return w.pauses > 0 && w.state.isHeld() && r.transport.Recalled(&w.delivery)
 	})
 }

@@ -8,19 +8,17 @@ import (
 	"github.com/amqpjms/amqpjms/internal/goamqp"
 )
 
-// A streamPosition remembers, for one call of Consume, where to continue in a RabbitMQ stream. The broker
-// keeps no position: it redelivers nothing, and starts each link at the end of the stream. If the source
-// turns out to be a queue that has a copy of a stream's message, the queue ignores the filter for the
-// position.
+// A streamPosition remembers where one Consume call should resume a RabbitMQ stream. The broker keeps no position: it
+// redelivers nothing, and starts each link at the end of the stream. The source may really be a queue that holds a copy
+// of a stream's message. That is harmless, because a queue ignores the offset filter.
 type streamPosition struct {
 	mu        sync.Mutex
 	known     bool
-	next      int64           // after the last message of the link, or where the link started
-	unsettled map[*work]int64 // the offsets of the link's messages that must come again if it is lost
+	next      int64           // the offset after the link's last message, or where the link started
+	unsettled map[*work]int64 // offsets to read again if the link is lost
 }
 
-// arrived notes a message. A message whose offset cannot be read gets the next offset, which is the earliest
-// that it can have.
+// arrived records w's offset. If the offset is unreadable, arrived assumes p.next, the earliest possible value.
 func (p *streamPosition) arrived(w *work, preSettled bool) {
 	if p == nil {
 		return
@@ -49,12 +47,11 @@ func streamOffset(v View) (offset int64, ok bool) {
 	if v.raw == nil {
 		return 0, false
 	}
-	value, _ := v.raw.Annotation(annotationStreamOffset) // the handler's policy deals with a malformed message
+	value, _ := v.raw.Annotation(annotationStreamOffset) // the policy deals with malformed messages
 	offset, ok = value.Int()
 	return offset, ok && offset >= 0
 }
 
-// settled notes messages that need not come again.
 func (p *streamPosition) settled(works []*work) {
 	if p == nil {
 		return
@@ -69,8 +66,8 @@ func (p *streamPosition) settled(works []*work) {
 // filterStreamOffset is RabbitMQ's filter for the offset at which a link starts.
 const filterStreamOffset = "rabbitmq:stream-offset-spec"
 
-// ended moves the position back to the oldest unsettled message of a link that has ended with err. If the
-// stream was deleted, the position becomes 0, where a new stream of that name starts.
+// ended rewinds to the oldest unsettled message after a link ends. If err shows that the stream was deleted, the
+// position becomes 0, where a recreated stream starts.
 func (p *streamPosition) ended(err error) {
 	if p == nil {
 		return
@@ -86,8 +83,8 @@ func (p *streamPosition) ended(err error) {
 	}
 }
 
-// resuming returns a function for ConsumeOptions.Link. The function calls adjust, which may be nil, and then
-// adds the position unless the link has an offset already.
+// resuming returns a function for ConsumeOptions.Link. The function calls adjust, if non-nil, and then adds an offset
+// filter unless the link already has one.
 func (p *streamPosition) resuming(adjust func(*amqp.ReceiverOptions)) func(*amqp.ReceiverOptions) {
 	return func(o *amqp.ReceiverOptions) {
 		if adjust != nil {
@@ -97,7 +94,7 @@ func (p *streamPosition) resuming(adjust func(*amqp.ReceiverOptions)) func(*amqp
 		defer p.mu.Unlock()
 		setsOffset := func(f amqp.LinkFilter) bool { return goamqp.SetsFilter(f, filterStreamOffset) }
 		if p.known && !slices.ContainsFunc(o.Filters, setsOffset) {
-			// The copy leaves alone a slice that adjust may share between consumers.
+			// Copy the slice, because adjust may share it between consumers.
 			o.Filters = append([]amqp.LinkFilter{amqp.NewLinkFilter(filterStreamOffset, 0, uint64(p.next))}, o.Filters...)
 		}
 	}

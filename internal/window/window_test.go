@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// internal/clienttest tests the window through the Client. These rows would be costly there.
+// internal/clienttest tests the window through the Client. These cases would be expensive to test there.
 func TestSize(t *testing.T) {
 	const ms, mib = time.Millisecond, 1 << 20
 	quorum := Link{Reorders: true, CountsReleases: true}
