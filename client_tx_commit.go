@@ -12,42 +12,41 @@ import (
 	"github.com/amqpjms/amqpjms/internal/throttle"
 )
 
-// A txUnit holds the outputs of a call of Transact, or of one handled message. They are committed together or not
-// at all.
+// A txUnit holds the outputs of one Transact call or one handled message. The outputs are committed atomically.
 type txUnit struct {
 	outputs []output
 	input   *work // nil for Transact
 
-	// err says why the unit is left out. After errCrowdedOut the unit only needs another transaction. An
-	// error that matches errBlameless is not known to be the unit's fault.
+	// err says why the unit was left out of the transaction. errCrowdedOut means that the unit only needs another
+	// transaction. errBlameless marks a failure that may not be the unit's fault.
 	err     error
-	inDoubt bool // an output may have arrived although it was rolled back
+	inDoubt bool // an output may have arrived despite the rollback
 }
 
-// mayFailLate reports whether the broker may reject a commit of the unit after storing the commit.
+// mayFailLate reports whether the broker may store the unit's commit and then reject it.
 func (u *txUnit) mayFailLate() bool {
 	return slices.ContainsFunc(u.outputs, func(o output) bool { return o.failsLate })
 }
 
-// A committer commits work on a connection, one transaction after another. While a transaction is open,
-// lane.ping may declare a second transaction, which stays empty. Each transaction with work has these steps:
+// A committer runs transactions on a connection, one at a time. While a transaction is open, lane.ping may declare a
+// second, empty one. A transaction with work has these steps:
 //
 //  1. Claim a lane, and attach its coordinator and a sender for each destination (client_tx_lane.go).
-//  2. Declare, and send the outputs on a route to each destination.
-//  3. If an output is refused or blocked, roll back, and start again without its unit; see blame.
-//     No input is accepted yet, so the broker redelivers none.
+//  2. Declare the transaction, and send the outputs, using one route per destination.
+//  3. If an output is refused or blocked, roll back and retry without that output's unit; see blame.
+//     No input has been accepted yet, so nothing is redelivered.
 //  4. Accept the inputs, and commit.
 type committer struct {
 	client       *Client
 	conn         *connection
-	stopping     context.Context // of ConsumeTx, which then waits only briefly for sessions; nil for Transact
-	grace        time.Duration   // of ConsumeTx
+	stopping     context.Context // ends when ConsumeTx stops, which shortens the wait for sessions; nil for Transact
+	grace        time.Duration   // ConsumeOptions.Grace
 	accept       acceptor        // nil for Transact
 	destinations map[Destination]backpressure
 }
 
-// commit commits the units together. It sets the err of each unit that it leaves out, and returns the verdict
-// on the other units.
+// commit commits the units in one transaction. It sets err on each unit that it leaves out, and returns the verdict
+// for the rest.
 func (c *committer) commit(ctx context.Context, units []*txUnit) verdict {
 	v := c.commitRest(ctx, slices.Clone(units))
 	for _, u := range units {
@@ -69,29 +68,28 @@ func (u *txUnit) fateIn(v verdict) fate {
 	return fateRolledBack
 }
 
-// commitRest tries transactions until one is committed, or no unit is left. Each try leaves out the units that
-// have failed so far.
+// commitRest retries the transaction, leaving out failed units, until it commits or no unit is left.
 func (c *committer) commitRest(ctx context.Context, rest []*txUnit) verdict {
 	start := time.Now()
-	relinked := false // a link has ended once, and was replaced
+	relinked := false // a lost link has already been replaced once
 	for len(rest) > 0 {
-		singly := relinked && len(rest) > 1 // which shows the output that ends the link
+		singly := relinked && len(rest) > 1 // to find the output that closes the link
 		failed, v := c.try(ctx, rest, singly)
 		mayRepeat := c.accept != nil || !rest[0].inDoubt // Transact never sends twice
 		shortage := c.shortageError(rest, v.cause)
 		switch {
 		case shortage != nil:
 			rest[len(rest)-1].err = shortage
-		case c.accept != nil && c.stopping.Err() == nil && isUnanswered(v.cause): // nothing is declared, so the inputs can stay on their link
+		case c.accept != nil && c.stopping.Err() == nil && isUnanswered(v.cause): // no transaction was declared, so the inputs can stay on their link
 			for _, u := range rest {
 				u.err = errBlameless.mark(v.cause)
 			}
 		case mayRepeat && !relinked && hasLostLink(failed, v):
 			relinked = true
-		case v.cause != nil, len(failed) == 0: // it has failed as a whole, or is committed
+		case v.cause != nil, len(failed) == 0: // the whole transaction failed or committed
 			return v
 		case mayRepeat && slices.ContainsFunc(failed, (*txRoute).onlyWaited) && time.Since(start) < blockedAfter:
-			// The destination has room again, so the same units get another try.
+			// The destination has room again, so retry the same units.
 		default:
 			for _, r := range failed {
 				c.blame(ctx, r)
@@ -102,8 +100,8 @@ func (c *committer) commitRest(ctx context.Context, rest []*txUnit) verdict {
 	return verdict{fate: fateSent}
 }
 
-// shortageError returns why the last unit must be left out of a transaction that has too few sessions. It
-// returns nil after any other result, and if no transaction with an output could ever run.
+// shortageError returns the error that excludes the last unit from a transaction that has too few sessions. It
+// returns nil if cause is not a session shortage, or if even a single destination needs too many sessions.
 func (c *committer) shortageError(units []*txUnit, cause error) error {
 	var wide tooWideError
 	switch {
@@ -119,7 +117,7 @@ func (c *committer) shortageError(units []*txUnit, cause error) error {
 	return nil
 }
 
-// hasLostLink reports whether a try has failed because its coordinator or one of its senders has ended.
+// hasLostLink reports whether a try failed because the coordinator link or a sender link ended.
 func hasLostLink(failed []*txRoute, v verdict) bool {
 	if v.cause != nil {
 		return errors.Is(v.cause, errLinkEnded)
@@ -127,8 +125,8 @@ func hasLostLink(failed []*txRoute, v verdict) bool {
 	return slices.ContainsFunc(failed, func(r *txRoute) bool { return r.failedWith(endsLink) })
 }
 
-// try runs one transaction. If it returns routes, those routes have failed, and nothing is committed. The
-// verdict then has a cause only if the transaction has failed as a whole.
+// try runs one transaction and returns the routes that failed. If any route failed, nothing is committed, and the
+// verdict has a cause only if the whole transaction failed too.
 func (c *committer) try(ctx context.Context, units []*txUnit, singly bool) (failed []*txRoute, v verdict) {
 	k, routes := c.conn, routesOf(units)
 	l, err := c.claimLane(ctx, routes)
@@ -183,14 +181,14 @@ func (c *committer) try(ctx context.Context, units []*txUnit, singly bool) (fail
 		}
 	}
 	v.cause = cmp.Or(v.cause, ctx.Err())
-	if v.cause == nil && k.lost() { // which is not the fault of a unit
+	if v.cause == nil && k.lost() { // no unit is to blame
 		v.cause = k.explainSize(largestSent(failed), k.lossError())
 	}
 	return failed, v
 }
 
-// claimLane is like connection.claimLane, but does not hold up the end of ConsumeTx. If a destination is
-// contested, no other lane runs a transaction meanwhile.
+// claimLane is like connection.claimLane, but does not keep ConsumeTx from stopping. If a destination is contested,
+// the transaction runs alone on the connection.
 func (c *committer) claimLane(ctx context.Context, routes []*txRoute) (*lane, error) {
 	use := throttle.Transaction
 	if slices.ContainsFunc(routes, func(r *txRoute) bool { return c.destinations[r.to].contested }) {
@@ -204,7 +202,7 @@ func (c *committer) claimLane(ctx context.Context, routes []*txRoute) (*lane, er
 	return c.conn.claimLane(ctx, use, len(routes))
 }
 
-// finish accepts the inputs of a transaction whose outputs are all taken, and commits it.
+// finish accepts the inputs and commits the transaction. The broker must have accepted all outputs.
 func (c *committer) finish(ctx context.Context, l *lane, units []*txUnit) verdict {
 	err := l.awaitCredit(ctx)
 	if err == nil && c.accept != nil {
@@ -220,8 +218,9 @@ func (c *committer) finish(ctx context.Context, l *lane, units []*txUnit) verdic
 	mayFailLate := slices.ContainsFunc(units, (*txUnit).mayFailLate)
 	v := l.commit(ctx, mayFailLate)
 	if mayFailLate && c.accept != nil && v.fate == fateUnknown && ctx.Err() != nil {
-		// The input's link has ended. Unless the next run knows of a rejection, it repeats the stored outputs. Any other
-		// answer proves nothing, since the commit may have missed the input.
+		// The input's link has ended. Wait briefly in case the broker stored the commit and then rejects it. Without
+		// that rejection, the next run would duplicate the stored outputs. Any other response proves nothing, since
+		// the commit may not have included the input.
 		if err := l.lateRejection(c.stopping, min(time.Second, c.grace/2)); err != nil {
 			return fateUnknown.because(errCommitRefused.mark(err)).in("commit")
 		}
@@ -229,15 +228,14 @@ func (c *committer) finish(ctx context.Context, l *lane, units []*txUnit) verdic
 	return v
 }
 
-// growAfter is the number of commits after which the limit for a destination with little room is doubled.
+// growAfter is the number of commits after which backpressure.room doubles.
 const growAfter = 100
 
-// A backpressure holds what earlier transactions have shown about a destination's room. It is zero for most
-// destinations.
+// A backpressure records what earlier transactions revealed about a destination's capacity. It is usually zero.
 type backpressure struct {
-	blocked   bool // at the last try
-	contested bool // another transaction may have taken the room, so the next transaction runs alone
-	room      int  // how many bytes the outputs of several units may have together; 0 for no limit
+	blocked   bool // the last try was blocked
+	contested bool // another transaction may have filled the destination, so the next try runs alone
+	room      int  // byte limit for the combined outputs of several units; 0 means no limit
 	commits   int  // since room last changed
 }
 
@@ -259,7 +257,6 @@ func (c *committer) setBackpressure(to Destination, t backpressure) {
 	c.destinations[to] = t
 }
 
-// noteCommitted notes that the routes' destinations have taken their outputs.
 func (c *committer) noteCommitted(routes []*txRoute) {
 	for _, r := range routes {
 		t := c.destinations[r.to]
@@ -275,8 +272,8 @@ func (c *committer) noteCommitted(routes []*txRoute) {
 	}
 }
 
-// blame fails the units whose outputs have failed on a route, but drops replies that nobody waits for. A
-// failure counts against its unit only with evidence; see crowding and isFault.
+// blame sets err on the units whose outputs failed on r. Replies to a requester that is gone are dropped instead. A
+// failure counts against a unit only with evidence; see crowding and isFault.
 func (c *committer) blame(ctx context.Context, r *txRoute) {
 	t := c.destinations[r.to]
 	t.contested = false
@@ -304,23 +301,23 @@ func (c *committer) blame(ctx context.Context, r *txRoute) {
 	if crowded < len(r.verdicts) {
 		err := r.verdicts[crowded].cause
 		if c.conn.lacksRoom(err) && (t.room == 0 || !c.conn.isRoomBack(err)) {
-			t.room, t.commits = max(takenBytes/2, 1), 0 // half, as the last commit may still be there
+			t.room, t.commits = max(takenBytes/2, 1), 0 // half, as the previous commit's messages may still be queued
 		}
 	}
 	c.setBackpressure(r.to, t)
 }
 
-// crowding returns the index of the first output that is crowded out, or else the number of outputs. takenBytes
-// is what the destination took before that output.
+// crowding returns the index of the first output that was crowded out, or len(r.verdicts) if there is none.
+// takenBytes is the size of the accepted outputs before that index.
 //
-// A failure proves nothing if the destination has already taken an output of another unit, because uncommitted
-// messages can fill a queue. The failed unit and all later units then wait for another transaction, which keeps
-// their order, and later transactions send less to that destination.
+// Uncommitted messages can fill a queue, so a failure proves nothing once the destination has accepted another
+// unit's output. The failed unit and all later units then wait for another transaction, which keeps them in order.
+// Later transactions send less to that destination.
 //
-// Only earlier outputs count. If ActiveMQ Classic lets later ones overtake a waiting output and fill the queue,
-// the waiting output fails as it would at any full queue.
+// Only earlier outputs count. ActiveMQ Classic can let later outputs overtake a waiting output and fill the queue.
+// The waiting output then fails as it would on any full queue.
 func (r *txRoute) crowding() (index, takenBytes int) {
-	var first *txUnit // from which the destination took an output
+	var first *txUnit // the first unit with an accepted output
 	for i, v := range r.verdicts {
 		switch {
 		case v.fate == fateSent:
@@ -333,10 +330,9 @@ func (r *txRoute) crowding() (index, takenBytes int) {
 	return len(r.verdicts), takenBytes
 }
 
-// isFault reports whether an error proves that the destination does not take an output. An error proves
-// nothing if it rests on time alone, if an operator has closed the link, or if the messages of the Client's
-// other transactions may have taken the room. A failure without such proof is retried, and does not count toward
-// Attempts.
+// isFault reports whether err proves that the destination will not accept an output. It reports false if a slow
+// network could explain the error, if an operator closed the link, or if the Client's other transactions may have
+// filled the destination. Such failures are retried, and do not count toward Attempts.
 func (r *txRoute) isFault(err error) bool {
 	k := r.lane.conn
 	return !r.unproven && !isCondition(err, amqp.ErrCondDetachForced) && !k.isRoomBack(err) && !(k.lacksRoom(err) && r.shared.Load())
@@ -359,17 +355,16 @@ func (r *txRoute) onlyWaited() bool {
 	return r.units[i] == r.units[0] && r.lane.conn.isRoomBack(r.verdicts[i].cause)
 }
 
-// failedWith reports whether the error of any output passes a test.
 func (r *txRoute) failedWith(is func(error) bool) bool {
 	return slices.ContainsFunc(r.verdicts, func(v verdict) bool { return is(v.cause) })
 }
 
-// hasSent reports whether any output has begun to leave.
+// hasSent reports whether any output was at least partly sent.
 func (r *txRoute) hasSent() bool {
 	return slices.ContainsFunc(r.verdicts, func(v verdict) bool { return v.fate != fateUnsent })
 }
 
-// largestSent returns the size of the largest output that has begun to leave.
+// largestSent returns the size of the largest output that was at least partly sent.
 func largestSent(routes []*txRoute) (size int) {
 	for _, r := range routes {
 		for i, v := range r.verdicts {
@@ -381,7 +376,6 @@ func largestSent(routes []*txRoute) (size int) {
 	return size
 }
 
-// noteDoubts marks the units with an output that a rollback may not undo.
 func (r *txRoute) noteDoubts() {
 	for i, v := range r.verdicts {
 		if v.fate == fateUnknown {
@@ -390,7 +384,7 @@ func (r *txRoute) noteDoubts() {
 	}
 }
 
-// dropReplies removes a unit's replies to a requester that has left.
+// dropReplies removes a unit's replies to a requester that is gone.
 func (c *committer) dropReplies(ctx context.Context, u *txUnit, to Destination, v verdict) {
 	c.client.logDroppedReply(ctx, to, c.client.record(to, v))
 	u.outputs = slices.DeleteFunc(u.outputs, func(o output) bool { return o.reply && o.to == to })
@@ -399,8 +393,8 @@ func (c *committer) dropReplies(ctx context.Context, u *txUnit, to Destination, 
 	}
 }
 
-// noteRequester records the result of a reply to a temporary destination, and reports whether the destination
-// is stuck by the rule of [Client.Reply].
+// noteRequester records the result of a reply to a temporary destination. It reports whether the destination is
+// stuck, as defined by [Client.Reply].
 func (c *committer) noteRequester(o output, result throttle.Result) (stuck bool) {
 	return o.reply && o.to.Kind.IsTemporary() && c.conn.requesters.Note(o.to, result)
 }
