@@ -15,8 +15,8 @@ const (
 	harmsProgram = ": panics, which ends the program"
 )
 
-// limits reports what ends the link of a go-amqp receiver. As the message stays unsettled, it also
-// ends every new link, and hides the messages after it.
+// limits reports values that close a go-amqp receiver's link. The message stays unsettled, so it also closes every new
+// link and blocks the messages behind it.
 func (c *checker) limits() {
 	for s, err := range c.m.Sections() {
 		if err != nil {
@@ -35,13 +35,13 @@ func (c *checker) limits() {
 	c.askGoAMQP()
 }
 
-// undecodable adds a reason why go-amqp cannot decode the message.
+// undecodable records why go-amqp cannot decode the message.
 func (c *checker) undecodable(in, what string) {
 	c.add(in, whoGoAMQP, what)
 	c.undecoded = true
 }
 
-// place returns the In of a section's problems.
+// place returns Problem.In for the section.
 func (s *Section) place() string {
 	if s.Kind >= SectionData && s.Kind <= SectionAMQPValue {
 		return "body"
@@ -49,8 +49,8 @@ func (s *Section) place() string {
 	return s.Kind.String()
 }
 
-// askGoAMQP lets go-amqp decode the sections, to find what scan does not know. go-amqp gets only
-// well-formed values of limited depth, because others can exhaust its stack or memory.
+// askGoAMQP decodes the sections with go-amqp, to find failures that scan misses. It passes only well-formed values of
+// limited depth, because other values can exhaust go-amqp's stack or memory.
 func (c *checker) askGoAMQP() {
 	var in, what string
 	safe, scratch := true, new(amqp.Message)
@@ -68,13 +68,13 @@ func (c *checker) askGoAMQP() {
 			}
 		}
 	}
-	// go-amqp refuses some arrays only if few bytes follow them, so the whole message decides.
+	// go-amqp refuses some arrays only when few bytes follow them, so confirm the failure on the whole message.
 	if what != "" && (!safe || len(c.invalid) > 0 || goAMQPFailure(scratch, c.m.msg) != "") {
 		c.undecodable(in, what)
 	}
 }
 
-// wellFormed reports whether everything inside a section can be read, and adds a problem if not.
+// wellFormed reports whether the whole section is readable, and adds a problem if not.
 func (c *checker) wellFormed(s *Section) bool {
 	r := wire.NewReader(s.Value)
 	r.Walk()
@@ -105,7 +105,7 @@ func goAMQPFailure(scratch *amqp.Message, sections []byte) (what string) {
 	return ""
 }
 
-// scan names the values that go-amqp is known not to decode.
+// scan reports values that go-amqp is known to fail on.
 func (c *checker) scan(r *wire.Reader, in string, depth int) {
 	ends := func(what string) { c.undecodable(in, what+harmsLink) }
 	if depth > wire.MaxDepth {
@@ -154,8 +154,8 @@ func (c *checker) scan(r *wire.Reader, in string, depth int) {
 	}
 }
 
-// mapKey reports a key that cannot be a key of a Go map. go-amqp returns an error for most, but
-// panics for described ones and those of annotations.
+// mapKey reports a key that a Go map cannot hold. go-amqp returns an error for most such keys, but panics on described
+// keys and annotation keys.
 func (c *checker) mapKey(r wire.Reader, in string, depth int) {
 	t := r.Next()
 	var descriptor uint64 // of the value itself

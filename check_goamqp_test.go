@@ -41,7 +41,7 @@ func TestCheckKeepsDeepValuesFromGoAMQP(t *testing.T) {
 	require.Regexp(t, "^body: go-amqp: nested more than 100 deep", problems[len(problems)-1])
 }
 
-// An array of elements without data is valid AMQP [amqp 1.2], although go-amqp refuses it.
+// An array of zero-width elements is valid AMQP [amqp 1.2], although go-amqp refuses it.
 func TestArrayWithoutData(t *testing.T) {
 	msg := encoded(t, `00 53 77 e0 02 03 41`)
 	got, err := Consumer{}.ViewRaw(parseRaw(t, msg), time.Time{}).Object()
@@ -53,7 +53,7 @@ func TestArrayWithoutData(t *testing.T) {
 	require.Equal(t, whoGoAMQP, problems[1].Who)
 }
 
-// AMQP allows any number of elements without data.
+// AMQP allows any number of zero-width elements.
 func TestCheckDoesNotBlameAMQPForOurLimit(t *testing.T) {
 	problems := Check(encoded(t, `00 53 70 c0 02 01 41 00 53 77 e0 02 21 44`), BrokerJ())
 	require.Equal(t, []Problem{

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The expected answers are those of the live tests of delays and schedules.
+// The expected results come from the live tests of delays and schedules.
 func TestCheckAndCompleteAgreeOnWhatIsHeld(t *testing.T) {
 	type properties = map[string]any
 	const hour, cron = int64(3_600_000), "0 3 * * *"

@@ -11,7 +11,7 @@ import (
 )
 
 func TestCheckFindsInvalidUTF8Anywhere(t *testing.T) {
-	// Each has a string of six bytes: an emoji as Classic passes it on from OpenWire, or valid text.
+	// Each value contains a six-byte string: either valid text, or an emoji as Classic forwards it from OpenWire.
 	for name, value := range map[string]string{
 		"string":          `a1 06 TEXT`,
 		"long string":     `b1 00000006 TEXT`,
