@@ -16,7 +16,7 @@ func TestDrain(t *testing.T) {
 		last            bool
 		messages        []uint32
 		answered, empty bool
-		flow            string // the last to the peer
+		flow            string // the last flow sent
 	}
 	withDuets(t, map[string]row{
 		"empty":               {false, nil, true, true, "17 10 false"},
@@ -39,7 +39,7 @@ func TestDrain(t *testing.T) {
 	})
 }
 
-// A quorum queue of RabbitMQ 3 repeats a drain, and then answers without advancing the count.
+// A RabbitMQ 3 quorum queue echoes a drain, then answers without advancing the delivery-count.
 func TestDrainAnsweredWithTheOldCount(t *testing.T) {
 	type row struct {
 		repeat func(*duet)
@@ -142,7 +142,7 @@ func TestWithdrawalWithoutAnswer(t *testing.T) {
 	withDuet(t, func(d *duet) {
 		l := d.receiver()
 		require.ErrorIs(d.t, l.WithdrawCredit(d.soon()), context.DeadlineExceeded)
-		d.deliver(0) // it was on its way
+		d.deliver(0) // already in flight
 		d.flow(0, 100, u(8), u(0), null, no, yes)
 		require.Equal(d.t, "8 0 true", d.linkFlow())
 	})

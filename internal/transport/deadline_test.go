@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A freeze can begin after the reader has computed a deadline, and before it sets that deadline. freeze_test.go in
-// internal/clienttest has the other cases.
+// The process can freeze after the reader computes a deadline but before it sets that deadline.
+// internal/clienttest/freeze_test.go covers the other cases.
 func TestNewDeadlineThatHasPassedDoesNotEndTheWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const sets, fails = 10 * time.Millisecond, 20 * time.Millisecond

@@ -18,8 +18,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A duet is go-amqp, plain or on a Conn, with a session to a peer that the test plays frame by frame.
-// It runs in a synctest bubble, and each step waits until everything is blocked.
+// A duet connects go-amqp, plain or on a Conn, to a peer that the test scripts frame by frame. It has an open session
+// and runs in a synctest bubble. Each step waits until all goroutines block.
 type duet struct {
 	t       *testing.T
 	wrapped *Conn         // nil for plain go-amqp
@@ -40,13 +40,13 @@ type duet struct {
 	frames []frame // that the peer has read
 }
 
-// A stallingConn does not write while its turn is taken.
+// A stallingConn blocks writes while its turn channel is full.
 type stallingConn struct {
 	net.Conn
 	turn   chan struct{}
 	closed chan struct{}
 	once   sync.Once
-	broken error // if not nil, writes fail with it, while reads go on
+	broken error // if not nil, writes return this error; reads still work
 }
 
 func stalling(c net.Conn) *stallingConn {
@@ -107,7 +107,6 @@ type stage struct {
 
 func withDuet(t *testing.T, play func(*duet)) { stage{}.run(t, play) }
 
-// withDuets plays a duet for each row of a table.
 func withDuets[Row any](t *testing.T, rows map[string]Row, play func(*duet, Row)) {
 	for name, row := range rows {
 		t.Run(name, func(t *testing.T) { withDuet(t, func(d *duet) { play(d, row) }) })
@@ -170,7 +169,7 @@ func (d *duet) listen(pace time.Duration) {
 	}
 }
 
-// heard returns the frames with these descriptors that the peer has read.
+// heard returns the frames that the peer has read, filtered by descriptor.
 func (d *duet) heard(codes ...uint64) []frame {
 	synctest.Wait()
 	d.mu.Lock()
@@ -198,7 +197,6 @@ func (d *duet) say(bodies ...string) {
 	synctest.Wait()
 }
 
-// start calls f in the background.
 func start(f func() error) <-chan error {
 	result := make(chan error, 1)
 	go func() { result <- f() }()
@@ -206,7 +204,7 @@ func start(f func() error) <-chan error {
 	return result
 }
 
-// call calls f, which must succeed with this answer of the peer.
+// call runs f, sends the peer's answer, and requires f to succeed.
 func (d *duet) call(f func() error, answer string) {
 	result := start(f)
 	d.say(answer)
@@ -219,7 +217,7 @@ func (d *duet) soon() context.Context {
 	return ctx
 }
 
-// flow sends the state of the session, and of the link from its delivery-count on.
+// flow sends a flow from the peer. link holds the link fields, starting with delivery-count.
 func (d *duet) flow(seen, window uint32, link ...string) {
 	d.say(list(performFlow, append([]string{u(seen), u(window), u(0), u(100), u(0)}, link...)...))
 }
@@ -291,12 +289,12 @@ func isAccepted(t *Transfer) bool {
 	return ok
 }
 
-// outcome returns the disposition of a peer that receives.
+// outcome returns a receiving peer's disposition.
 func outcome(first, last uint32, settled, state string) string {
 	return list(performDisposition, yes, u(first), u(last), settled, state)
 }
 
-// answer returns the disposition of a peer that sends.
+// answer returns a sending peer's disposition.
 func answer(first, last uint32, state string) string {
 	return list(performDisposition, no, u(first), u(last), yes, state)
 }
@@ -338,7 +336,7 @@ func (d *duet) issue(credit uint32) {
 	synctest.Wait()
 }
 
-// transfer returns a transfer with the fields from settled on.
+// transfer returns a transfer. rest holds its fields, starting with "settled".
 func transfer(id uint32, rest ...string) string {
 	return list(performTransfer, append([]string{u(0), u(id), "a00101", u(0)}, rest...)...)
 }
@@ -358,7 +356,7 @@ func (d *duet) accept(deliveries ...*Delivery) error {
 	return d.link.Settle(d.soon(), &amqp.StateAccepted{}, deliveries...)
 }
 
-// dispositions describes those that the peer has read by their ranges.
+// dispositions lists the id ranges of the dispositions that the peer has read.
 func (d *duet) dispositions() string {
 	var ranges []string
 	for _, f := range d.heard(performDisposition) {
@@ -378,8 +376,7 @@ func (d *duet) receives() bool {
 	return err == nil
 }
 
-// settles reports whether messages with consecutive ids are accepted in mode second, and confirmed in one
-// disposition.
+// settles accepts consecutive ids in settle mode "second", confirms them in one disposition, and reports success.
 func (d *duet) settles(ids ...uint32) bool {
 	var results []<-chan error
 	for _, id := range ids {

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// sayBytes sends each piece in a write of its own, and lets the Conn act on it.
+// sayBytes writes each piece separately, and lets the Conn handle it.
 func (d *duet) sayBytes(pieces ...string) {
 	for _, piece := range pieces {
 		_, err := d.peer.Write([]byte(piece))
@@ -64,7 +64,7 @@ func TestAcknowledgeReads(t *testing.T) {
 			d.receiver()
 			d.wrapped.AcknowledgeReads()
 			resume := d.socket.stall()
-			d.above.stall() // or go-amqp's answer to a close would take its place
+			d.above.stall() // otherwise go-amqp's close frame would replace the heartbeat
 			defer d.above.Close()
 			d.sayBytes(message)
 			d.sayBytes(row.reads...)

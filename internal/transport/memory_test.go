@@ -21,26 +21,26 @@ func allocated(f func()) int {
 
 // liveHeap returns how many bytes the program uses.
 func liveHeap() int {
-	runtime.GC() // with the next, this empties the pools
+	runtime.GC() // two collections empty the pools
 	runtime.GC()
 	var stats runtime.MemStats
 	runtime.ReadMemStats(&stats)
 	return int(stats.HeapAlloc)
 }
 
-// requireProportion fails if more was allocated than so many bytes for each byte of the input, and a fixed
-// amount. That amount covers the buffers for the limits of these tests, and the peer that the test plays.
+// requireProportion fails if allocated exceeds perByte*input plus a fixed allowance. The allowance covers the scripted
+// peer, and the buffers at these tests' size limits.
 func requireProportion(t *testing.T, allocated, input, perByte int) {
 	t.Helper()
 	const fixed = 128 << 10
 	require.LessOrEqual(t, allocated, fixed+perByte*input, "bytes allocated for an input of %d bytes", input)
 }
 
-// perDecodedByte is what a byte may cost that go-amqp decodes. A value of three bytes can become a map.
+// perDecodedByte is the allocation allowed per byte that go-amqp decodes. A three-byte value can become a map.
 const perDecodedByte = 256
 
-// Any value of the peer takes memory in proportion to its size, wherever go-amqp decodes it. The value is
-// repeated in a list, so that a small excess adds up.
+// Wherever go-amqp decodes a peer's value, memory use is proportional to the value's size. The value is repeated in a
+// list, so that a small excess adds up.
 func FuzzPeerValue(f *testing.F) {
 	const maxFrame = 16 << 10
 	failure := func(info string) string { return longList(0x1d, "a303783a79", linkName, info) }
@@ -64,7 +64,7 @@ func FuzzPeerValue(f *testing.F) {
 			"c1 03 78 41 41",                         // a false count
 			"f0 00000080 0000007c 44",                // a false size, with elements of zero width
 			"c1 06 02 005301 45 40",                  // a key that Go cannot hash
-			"005327 c0 09 03 41 42 c1 04 02 a000 40", // likewise, in the annotations of an outcome
+			"005327 c0 09 03 41 42 c1 04 02 a000 40", // an unhashable key in an outcome's annotations
 		} {
 			f.Add(uint8(place), uint8(0), unhex(value))
 			f.Add(uint8(place), uint8(89), unhex(value))
@@ -77,7 +77,7 @@ func FuzzPeerValue(f *testing.F) {
 		frame := framed(places[int(place)%len(places)](fmt.Sprintf("d1%08x%08x%s", 4+len(unhex(items)), 2, items)))
 		stage{ownFrame: maxFrame}.run(t, func(d *duet) {
 			d.sender().Send(nil, nil)
-			d.wrapped.markOver() // or Close would wait for a timer while go-amqp holds a lock, which stops virtual time
+			d.wrapped.markOver() // otherwise Close waits for a timer while go-amqp holds a lock, which stops virtual time
 			synctest.Wait()
 			cost := allocated(func() {
 				_, _ = d.peer.Write(frame) // the connection may end

@@ -2,9 +2,9 @@ package transport
 
 import "sync/atomic"
 
-// recalls tells which messages the peer has taken back from a receiver, by releasing them without settling them
-// [amqp 2.6.12]. A peer does that after a fixed time, and so to its oldest messages first. One delivery-id therefore
-// stands for all of them. Only the reader changes it.
+// recalls tracks the messages that the peer has taken back from a receiver by releasing them unsettled [amqp 2.6.12].
+// Peers recall after a fixed timeout, so the oldest messages go first, and the newest recalled delivery-id identifies
+// them all. Only the reader modifies recalls.
 type recalls struct {
 	newest atomic.Pointer[uint32] // nil if there is none
 }
@@ -17,7 +17,7 @@ func (r *recalls) includes(id uint32) bool {
 	return newest != nil && !idRange{id, *newest}.isReversed()
 }
 
-// noteDisposition acts on a disposition of a peer that sends.
+// noteDisposition handles a disposition from a sending peer.
 func (r *recalls) noteDisposition(f *frame, ids idRange) {
 	state, _ := f.composite(dispositionState)
 	if state == stateReleased && !f.flag(dispositionSettled) && !r.includes(ids.last) {
@@ -26,7 +26,7 @@ func (r *recalls) noteDisposition(f *frame, ids idRange) {
 	}
 }
 
-// noteTransfer acts on the first frame of a message. If that message seems to be recalled already, the ids have wrapped.
+// noteTransfer handles a message's first frame. If the new id already looks recalled, the ids have wrapped.
 func (r *recalls) noteTransfer(id uint32) {
 	if r.includes(id) {
 		r.newest.Store(nil)

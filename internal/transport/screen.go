@@ -9,12 +9,12 @@ import (
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
-// screen returns an error if go-amqp must not decode the value at the start of b, which may be empty. go-amqp
-// decodes any depth and prints it in quadratic time, allocates for a count before it has the elements, and
-// panics on some map keys.
+// screen returns an error if the value at the start of b is unsafe for go-amqp to decode. b may be empty. go-amqp has
+// no nesting limit, and prints nested values in quadratic time. It also allocates for a count before reading the
+// elements, and panics on some map keys.
 //
-// Like go-amqp, and unlike a wire.Reader, screen follows the counts of lists, maps and arrays, and ignores their
-// sizes. So a wrong size neither hides anything, nor is an error.
+// Like go-amqp, and unlike a wire.Reader, screen follows the element counts of lists, maps and arrays, and ignores
+// their byte sizes. A wrong size is therefore not an error, and cannot hide anything.
 func screen(b []byte) error {
 	s := screener{rest: b}
 	if len(b) > 0 {
@@ -80,7 +80,7 @@ func (s *screener) value(code uint32, depth int) (hashable bool) {
 	default:
 		s.take(width)
 		n, element := s.number(width), s.number(1)
-		if n > 1 && element>>4 == 0x4 { // go-amqp takes these only with a wrong size
+		if n > 1 && element>>4 == 0x4 { // go-amqp accepts such arrays only if their size is wrong
 			s.fail(fmt.Errorf("array of %d elements of zero width", n))
 		}
 		for ; n > 0 && s.err == nil; n-- {

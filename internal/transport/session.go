@@ -6,20 +6,20 @@ import "maps"
 type session struct {
 	channel uint16
 	links   []*Link // those that go-amqp has not detached
-	next    []byte  // a begin on the same channel, which waits for the end of this session
+	next    []byte  // a begin that reuses this channel, held until this session ends
 	sealed  bool    // no more flows go out
 
 	window       allowance // of transfer frames to the peer
 	nextDelivery uint32    // the delivery-id of the next message to the peer
 	nextIncoming uint32    // the transfer-id of the peer's next frame
-	sinceFlow    uint32    // transfers of the peer since the last flow to it
+	sinceFlow    uint32    // transfers received since our last flow
 	ownWindow    uint32    // as in go-amqp's begin
 
 	transacting
 }
 
-// begin starts to follow a session, and reports whether its begin may go out now. When the peer ends a
-// session, go-amqp may reuse the channel before it has answered. c.mu is held.
+// begin starts tracking a session, and reports whether its begin frame may be sent yet. When the peer ends a session,
+// go-amqp may reuse the channel before answering that end. c.mu is held.
 func (c *Conn) begin(f *frame) bool {
 	if s := c.sessions[f.channel]; s != nil {
 		s.next = f.appendHead(nil)
@@ -29,7 +29,7 @@ func (c *Conn) begin(f *frame) bool {
 	return true
 }
 
-// begun notes the peer's channel and window for a session. c.mu is held.
+// begun records the peer's channel and window for a session. c.mu is held.
 func (c *Conn) begun(f *frame) {
 	if s := c.sessions[uint16(f.number(beginRemoteChannel, 0))]; s != nil {
 		c.in.sessions[f.channel], s.nextIncoming = s, f.number(beginNextOutgoing, 0)
@@ -37,7 +37,7 @@ func (c *Conn) begun(f *frame) {
 	}
 }
 
-// end sends the end of a session, and a begin that has waited for it. c.mu is held.
+// end queues a session's end frame, then any begin waiting for the channel. c.mu is held.
 func (c *Conn) end(f *frame) {
 	c.out = f.appendHead(c.out)
 	s := c.sessions[f.channel]
@@ -52,7 +52,7 @@ func (c *Conn) end(f *frame) {
 	}
 }
 
-// ended forgets what belongs to a session that the peer has ended. c.mu is held.
+// ended cleans up after the peer ends a session. c.mu is held.
 func (c *Conn) ended(channel uint16, s *session) {
 	s.seal()
 	for key, l := range c.in.links {
@@ -72,7 +72,7 @@ func (s *session) seal() {
 	}
 }
 
-// sealAll seals every session, as the connection ends. c.mu is held.
+// sealAll seals every session when the connection ends. c.mu is held.
 func (c *Conn) sealAll() {
 	for _, s := range c.sessions {
 		s.seal()

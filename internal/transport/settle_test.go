@@ -41,7 +41,7 @@ func TestAcceptancesShareFrames(t *testing.T) {
 	})
 }
 
-// An acceptance joins the one before it only while that is the last frame that waits for the socket.
+// An acceptance merges into the previous acceptance only while that is the last queued frame.
 func TestAcceptancesKeepTheirOrder(t *testing.T) {
 	type row struct {
 		between func(d *duet, other *Delivery)
@@ -153,7 +153,7 @@ func TestModeSecondSharesNoFrames(t *testing.T) {
 	})
 }
 
-// takeRange takes the ids that lie in a range of serial numbers, however large that is [amqp 2.8.10].
+// takeRange removes exactly the ids in a serial-number range of any size [amqp 2.8.10].
 func FuzzTakeRange(f *testing.F) {
 	for _, first := range []uint32{0, 3, lastID - 3, lastID, 1 << 31} {
 		for _, width := range []uint32{0, 5, 1000, math.MaxInt32} {

@@ -17,10 +17,10 @@ func coordinatorAttaches() string {
 	return list(performAttach, linkName, u(0), yes, null, null, null, list(targetCoordinator, null))
 }
 
-// coordinator attaches a sender with a credit of 10, to which the peer answers as a coordinator.
+// coordinator attaches a sender with 10 credits. The peer answers as a coordinator.
 func (d *duet) coordinator() error { return d.coordinatorWith(coordinatorAttaches()) }
 
-// coordinatorWith is like coordinator with the peer's attach, in which it replaces the name.
+// coordinatorWith is like coordinator, but the peer answers with attach, renamed to match the link.
 func (d *duet) coordinatorWith(attach string) error {
 	name := "n"
 	if d.wrapped != nil {
@@ -41,14 +41,15 @@ func (d *duet) enlist() {
 	}
 }
 
-// acceptedWith reports whether a delivery state for the first message is taken for accepted.
+// acceptedWith sends the first message, answers with state, and reports whether that counts as accepted.
 func (d *duet) acceptedWith(state string) bool {
 	result := d.send(1)
 	d.say(outcome(0, 0, yes, state))
 	return <-result == nil
 }
 
-// exchange sends a message, and reports whether a disposition, with its ids replaced, accepts it.
+// exchange sends a message, answers with disposition (rewritten to the message's id), and reports whether the message
+// was accepted.
 func (d *duet) exchange(message []byte, disposition string) bool {
 	t := d.link.Send(message, nil)
 	f, id := parsed(disposition), d.last(performTransfer).number(transferID, 0)
@@ -77,7 +78,7 @@ func recordings(t testing.TB) map[string]map[string]golden.Case {
 	return all
 }
 
-// Given a broker's recorded answers, a Conn says what Qpid JMS said, and understands them.
+// A Conn understands a broker's recorded answers, and sends what Qpid JMS sent.
 func TestTransactionsAsQpidJMS(t *testing.T) {
 	for broker, cases := range recordings(t) {
 		for work, rollsBack := range map[string]bool{"send": false, "receive": true} {
@@ -174,8 +175,8 @@ func TestReleaseStaysOutsideTheTransaction(t *testing.T) {
 	})
 }
 
-// With any id, a message arrives whole, in frames that name the transaction and keep to the peer's frame
-// size and window.
+// With any transaction id, a message arrives whole. Its frames name the transaction, and respect the peer's frame size
+// and window.
 func FuzzEnlistedTransfer(f *testing.F) {
 	for _, size := range []uint16{0, 430, 460, 480, 900, 5000} {
 		f.Add(size, uint8(36), uint8(1))
