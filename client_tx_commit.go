@@ -188,7 +188,7 @@ func (c *committer) try(ctx context.Context, units []*txUnit, singly bool) (fail
 }
 
 // claimLane is like connection.claimLane, but does not keep ConsumeTx from stopping. If a destination is contested,
-// the transaction runs alone on the connection.
+// no other transaction runs on the connection at the same time.
 func (c *committer) claimLane(ctx context.Context, routes []*txRoute) (*lane, error) {
 	use := throttle.Transaction
 	if slices.ContainsFunc(routes, func(r *txRoute) bool { return c.destinations[r.to].contested }) {
@@ -218,9 +218,9 @@ func (c *committer) finish(ctx context.Context, l *lane, units []*txUnit) verdic
 	mayFailLate := slices.ContainsFunc(units, (*txUnit).mayFailLate)
 	v := l.commit(ctx, mayFailLate)
 	if mayFailLate && c.accept != nil && v.fate == fateUnknown && ctx.Err() != nil {
-		// The input's link has ended. Wait briefly in case the broker stored the commit and then rejects it. Without
-		// that rejection, the next run would duplicate the stored outputs. Any other response proves nothing, since
-		// the commit may not have included the input.
+		// The input's link has ended. Wait briefly in case the broker stores the commit and then rejects it. The
+		// next run must learn of such a rejection, or it would duplicate the stored outputs. Any other response proves
+		// nothing, since the commit may not have included the input.
 		if err := l.lateRejection(c.stopping, min(time.Second, c.grace/2)); err != nil {
 			return fateUnknown.because(errCommitRefused.mark(err)).in("commit")
 		}
@@ -330,9 +330,9 @@ func (r *txRoute) crowding() (index, takenBytes int) {
 	return len(r.verdicts), takenBytes
 }
 
-// isFault reports whether err proves that the destination will not accept an output. It reports false if a slow
-// network could explain the error, if an operator closed the link, or if the Client's other transactions may have
-// filled the destination. Such failures are retried, and do not count toward Attempts.
+// isFault reports whether err proves that the destination will not accept an output. It reports false if the only
+// evidence is a timeout, if an operator closed the link, if the destination has room again, or if the Client's other
+// transactions may have filled it. Such failures are retried, and do not count toward Attempts.
 func (r *txRoute) isFault(err error) bool {
 	k := r.lane.conn
 	return !r.unproven && !isCondition(err, amqp.ErrCondDetachForced) && !k.isRoomBack(err) && !(k.lacksRoom(err) && r.shared.Load())
