@@ -46,7 +46,7 @@ public final class SecuredActiveMQ {
         broker.setDestinations(Stream.concat(QUEUES.stream().map(ActiveMQQueue::new), Stream.of(new ActiveMQTopic("news")))
                 .toArray(ActiveMQDestination[]::new));
         broker.setPlugins(new BrokerPlugin[] {login, new AuthorizationPlugin(rights())});
-        broker.addConnector("amqp+ssl://127.0.0.1:" + secured.port() + "?needClientAuth=" + byCertificate);
+        broker.addConnector("amqp+ssl://127.0.0.1:" + secured.port() + "?transport.needClientAuth=" + byCertificate);
         broker.start();
         broker.waitUntilStarted();
 
