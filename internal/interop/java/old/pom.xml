@@ -28,8 +28,8 @@
     <profile>
       <id>artemis</id>
       <dependencies>
-        <dependency><groupId>org.apache.activemq</groupId><artifactId>artemis-server</artifactId><version>${release}</version></dependency>
-        <dependency><groupId>org.apache.activemq</groupId><artifactId>artemis-amqp-protocol</artifactId><version>${release}</version></dependency>
+        <dependency><groupId>${artemis}</groupId><artifactId>artemis-server</artifactId><version>${release}</version></dependency>
+        <dependency><groupId>${artemis}</groupId><artifactId>artemis-amqp-protocol</artifactId><version>${release}</version></dependency>
       </dependencies>
     </profile>
     <profile>
