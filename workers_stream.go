@@ -9,8 +9,8 @@ import (
 )
 
 // A streamPosition remembers where one Consume call should resume a RabbitMQ stream. The broker keeps no position: it
-// redelivers nothing, and starts each link at the end of the stream. The source may really be a queue that holds a copy
-// of a stream's message. That is harmless, because a queue ignores the offset filter.
+// redelivers nothing, and starts each link at the end of the stream. A queue that holds a copy of a stream's message
+// can be mistaken for a stream. That is harmless, because a queue ignores the offset filter.
 type streamPosition struct {
 	mu        sync.Mutex
 	known     bool
