@@ -28,8 +28,8 @@ func (u *txUnit) mayFailLate() bool {
 	return slices.ContainsFunc(u.outputs, func(o output) bool { return o.failsLate })
 }
 
-// A committer runs transactions on a connection, one at a time. While a transaction is open, lane.ping may declare a
-// second, empty one. A transaction with work has these steps:
+// A committer runs transactions on a connection, one at a time, apart from the empty transactions that lane.ping
+// declares. Each transaction has these steps:
 //
 //  1. Claim a lane, and attach its coordinator and a sender for each destination (client_tx_lane.go).
 //  2. Declare the transaction, and send the outputs, using one route per destination.
@@ -100,8 +100,8 @@ func (c *committer) commitRest(ctx context.Context, rest []*txUnit) verdict {
 	return verdict{fate: fateSent}
 }
 
-// shortageError returns the error that excludes the last unit from a transaction that has too few sessions. It
-// returns nil if cause is not a session shortage, or if even a single destination needs too many sessions.
+// shortageError returns the reason to leave the last unit out when a transaction has too few sessions. It returns nil
+// if cause is not a session shortage, or if not even one destination fits and the unit will not be retried.
 func (c *committer) shortageError(units []*txUnit, cause error) error {
 	var wide tooWideError
 	switch {
@@ -125,8 +125,8 @@ func hasLostLink(failed []*txRoute, v verdict) bool {
 	return slices.ContainsFunc(failed, func(r *txRoute) bool { return r.failedWith(endsLink) })
 }
 
-// try runs one transaction and returns the routes that failed. If any route failed, nothing is committed, and the
-// verdict has a cause only if the whole transaction failed too.
+// try runs one transaction and returns the routes that failed. If any route failed, nothing is committed. The verdict
+// then has a cause only for a failure that affects all routes, such as a lost connection.
 func (c *committer) try(ctx context.Context, units []*txUnit, singly bool) (failed []*txRoute, v verdict) {
 	k, routes := c.conn, routesOf(units)
 	l, err := c.claimLane(ctx, routes)
@@ -187,8 +187,8 @@ func (c *committer) try(ctx context.Context, units []*txUnit, singly bool) (fail
 	return failed, v
 }
 
-// claimLane is like connection.claimLane, but does not keep ConsumeTx from stopping. If a destination is contested,
-// no other transaction runs on the connection at the same time.
+// claimLane is like connection.claimLane, but waits at most a second once ConsumeTx is stopping. If a destination is
+// contested (see backpressure), the transaction runs alone on the connection.
 func (c *committer) claimLane(ctx context.Context, routes []*txRoute) (*lane, error) {
 	use := throttle.Transaction
 	if slices.ContainsFunc(routes, func(r *txRoute) bool { return c.destinations[r.to].contested }) {
@@ -218,9 +218,9 @@ func (c *committer) finish(ctx context.Context, l *lane, units []*txUnit) verdic
 	mayFailLate := slices.ContainsFunc(units, (*txUnit).mayFailLate)
 	v := l.commit(ctx, mayFailLate)
 	if mayFailLate && c.accept != nil && v.fate == fateUnknown && ctx.Err() != nil {
-		// The input's link has ended. Wait briefly in case the broker stores the commit and then rejects it. The
-		// next run must learn of such a rejection, or it would duplicate the stored outputs. Any other response proves
-		// nothing, since the commit may not have included the input.
+		// The input's link has ended. Wait briefly for the response, because the broker may store the commit and then
+		// reject it. The next run must learn of such a rejection, or it would duplicate the stored outputs. Ignore any
+		// other response: even a successful commit may not have included the input.
 		if err := l.lateRejection(c.stopping, min(time.Second, c.grace/2)); err != nil {
 			return fateUnknown.because(errCommitRefused.mark(err)).in("commit")
 		}
@@ -273,7 +273,7 @@ func (c *committer) noteCommitted(routes []*txRoute) {
 }
 
 // blame sets err on the units whose outputs failed on r. Replies to a requester that is gone are dropped instead. A
-// failure counts against a unit only with evidence; see crowding and isFault.
+// failure counts against a unit only if there is evidence that the unit is at fault; see crowding and isFault.
 func (c *committer) blame(ctx context.Context, r *txRoute) {
 	t := c.destinations[r.to]
 	t.contested = false
@@ -314,8 +314,8 @@ func (c *committer) blame(ctx context.Context, r *txRoute) {
 // unit's output. The failed unit and all later units then wait for another transaction, which keeps them in order.
 // Later transactions send less to that destination.
 //
-// Only earlier outputs count. ActiveMQ Classic can let later outputs overtake a waiting output and fill the queue.
-// The waiting output then fails as it would on any full queue.
+// Only outputs ahead of the failed output can crowd it out. On ActiveMQ Classic, later outputs can overtake a waiting
+// output and fill the queue, but crowding treats that case like any other full queue.
 func (r *txRoute) crowding() (index, takenBytes int) {
 	var first *txUnit // the first unit with an accepted output
 	for i, v := range r.verdicts {
