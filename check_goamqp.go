@@ -15,8 +15,8 @@ const (
 	harmsProgram = ": panics, which ends the program"
 )
 
-// limits reports values that close a go-amqp receiver's link. The message stays unsettled, so it also closes every new
-// link and blocks the messages behind it.
+// limits reports values that make a go-amqp receiver close its link. The message stays unsettled and is redelivered, so
+// it closes every new link too, and blocks the messages behind it.
 func (c *checker) limits() {
 	for s, err := range c.m.Sections() {
 		if err != nil {
