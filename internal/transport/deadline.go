@@ -11,15 +11,16 @@ import (
 // lateLimit is how long the reader may take to notice that its deadline has passed.
 const lateLimit = 200 * time.Millisecond
 
-// SetDeadline sets the read and write deadlines. The read deadline is not renewed.
+// SetDeadline makes t a fixed deadline for reads: incoming data does not extend it. For writes, SetDeadline calls
+// [Conn.SetWriteDeadline]. go-amqp uses SetDeadline to limit the handshake.
 func (c *Conn) SetDeadline(t time.Time) error {
 	_ = c.SetWriteDeadline(t) // cannot fail
 	c.readTimeout.Store(0)
 	return c.setReadDeadline(t)
 }
 
-// SetReadDeadline uses the time until t as the timeout for each later socket read. go-amqp sets its idle deadline
-// before calling [Conn.Read], but that call can last as long as messages and heartbeats keep arriving.
+// SetReadDeadline uses the time until t as the timeout for each later socket read. A fixed deadline would expire on a
+// busy connection, because [Conn.Read] does not return to go-amqp while only messages and heartbeats arrive.
 func (c *Conn) SetReadDeadline(t time.Time) error {
 	c.readTimeout.Store(int64(time.Until(t)))
 	return c.setReadDeadline(t)
@@ -55,8 +56,8 @@ func isSocket(conn net.Conn) bool {
 // run before the reader and write to a connection that is about to end. The wait ends once the reader has closed the
 // connection, or has found bytes and set a new deadline.
 //
-// AwaitLateReader polls, so ordinary reads and calls cost only an atomic operation. Polling also gives the reader time
-// to reach an EOF after those bytes.
+// AwaitLateReader polls, so it normally costs the reader and the caller only an atomic operation. Polling also gives
+// the reader time to reach an EOF that follows the bytes it found.
 func (c *Conn) AwaitLateReader(ctx context.Context) {
 	deadline := c.readDeadline.Load()
 	if deadline == 0 || time.Since(c.began) < time.Duration(deadline) {

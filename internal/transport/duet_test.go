@@ -101,7 +101,7 @@ func list(descriptor byte, fields ...string) string {
 type stage struct {
 	plain               bool
 	ownFrame, peerFrame uint32        // the max-frame-size; 0 for the smallest
-	ownIdle, peerIdle   time.Duration // 0 for none, and for an hour
+	ownIdle, peerIdle   time.Duration // if 0, ownIdle is disabled and peerIdle is an hour
 	pace                time.Duration // how long the peer takes to read a transfer
 }
 

@@ -7,15 +7,15 @@ import "time"
 // reading whole frames, the Conn sends a heartbeat before it waits for more, unless another frame is about to be sent.
 // Unlike TCP_QUICKACK, this works on every system and through proxies.
 //
-// Within a message, the Conn sends these heartbeats only briefly after the first large read. ActiveMQ Classic reads
-// nothing while it writes a message. On a slow network, a heartbeat per read would fill the socket buffers and delay
-// other frames.
+// While a message is still arriving, the Conn sends these heartbeats only for a short time, starting at the first large
+// read. ActiveMQ Classic reads nothing while it writes a message, so on a slow network a heartbeat per read would fill
+// the socket buffers and delay other frames.
 //
 // The peer's heartbeats are not acknowledged, or the two sides could answer each other forever.
 func (c *Conn) AcknowledgeReads() { c.acknowledges.Store(true) }
 
 const (
-	largeRead   = 4 << 10               // bytes; a slow network brings only one or two segments at a time
+	largeRead   = 4 << 10               // bytes; more than the one or two TCP segments per read on a slow network
 	fastMessage = 40 * time.Millisecond // if a message takes longer, a delayed ACK hardly matters
 )
 

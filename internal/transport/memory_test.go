@@ -29,7 +29,7 @@ func liveHeap() int {
 }
 
 // requireProportion fails if allocated exceeds perByte*input plus a fixed allowance. The allowance covers the scripted
-// peer, and the buffers at these tests' size limits.
+// peer and the largest buffers these tests need.
 func requireProportion(t *testing.T, allocated, input, perByte int) {
 	t.Helper()
 	const fixed = 128 << 10
@@ -77,7 +77,7 @@ func FuzzPeerValue(f *testing.F) {
 		frame := framed(places[int(place)%len(places)](fmt.Sprintf("d1%08x%08x%s", 4+len(unhex(items)), 2, items)))
 		stage{ownFrame: maxFrame}.run(t, func(d *duet) {
 			d.sender().Send(nil, nil)
-			d.wrapped.markOver() // otherwise Close waits for a timer while go-amqp holds a lock, which stops virtual time
+			d.wrapped.markOver() // keeps Close from waiting under go-amqp's lock, which would stop synctest's clock
 			synctest.Wait()
 			cost := allocated(func() {
 				_, _ = d.peer.Write(frame) // the connection may end

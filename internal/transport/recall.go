@@ -3,8 +3,8 @@ package transport
 import "sync/atomic"
 
 // recalls tracks the messages that the peer has taken back from a receiver by releasing them unsettled [amqp 2.6.12].
-// Peers recall after a fixed timeout, so the oldest messages go first, and the newest recalled delivery-id identifies
-// them all. Only the reader modifies recalls.
+// Peers recall after a fixed timeout, so the oldest messages go first. Every delivery-id up to the newest recalled id
+// therefore counts as recalled. Only the reader modifies recalls.
 type recalls struct {
 	newest atomic.Pointer[uint32] // nil if there is none
 }

@@ -14,7 +14,8 @@ import (
 // elements, and panics on some map keys.
 //
 // Like go-amqp, and unlike a wire.Reader, screen follows the element counts of lists, maps and arrays, and ignores
-// their byte sizes. A wrong size is therefore not an error, and cannot hide anything.
+// their byte sizes. A wrong size is therefore not an error, and cannot make screen skip a value that go-amqp would
+// decode.
 func screen(b []byte) error {
 	s := screener{rest: b}
 	if len(b) > 0 {

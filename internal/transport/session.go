@@ -18,8 +18,8 @@ type session struct {
 	transacting
 }
 
-// begin starts tracking a session, and reports whether its begin frame may be sent yet. When the peer ends a session,
-// go-amqp may reuse the channel before answering that end. c.mu is held.
+// begin starts tracking a session, and reports whether its begin frame may be sent yet. The frame must wait if go-amqp
+// reuses a channel before it has answered the peer's end frame there. c.mu is held.
 func (c *Conn) begin(f *frame) bool {
 	if s := c.sessions[f.channel]; s != nil {
 		s.next = f.appendHead(nil)

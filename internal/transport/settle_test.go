@@ -41,7 +41,7 @@ func TestAcceptancesShareFrames(t *testing.T) {
 	})
 }
 
-// An acceptance merges into the previous acceptance only while that is the last queued frame.
+// An acceptance merges into the previous acceptance only if no other frame was queued between them.
 func TestAcceptancesKeepTheirOrder(t *testing.T) {
 	type row struct {
 		between func(d *duet, other *Delivery)

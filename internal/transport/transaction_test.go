@@ -20,7 +20,7 @@ func coordinatorAttaches() string {
 // coordinator attaches a sender with 10 credits. The peer answers as a coordinator.
 func (d *duet) coordinator() error { return d.coordinatorWith(coordinatorAttaches()) }
 
-// coordinatorWith is like coordinator, but the peer answers with attach, renamed to match the link.
+// coordinatorWith is like coordinator, but the peer answers with the given attach frame. It fills in the link name.
 func (d *duet) coordinatorWith(attach string) error {
 	name := "n"
 	if d.wrapped != nil {
