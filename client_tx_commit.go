@@ -126,7 +126,7 @@ func hasLostLink(failed []*txRoute, v verdict) bool {
 }
 
 // try runs one transaction and returns the routes that failed. If any route failed, nothing is committed. The verdict
-// then has a cause only for a failure that affects all routes, such as a lost connection.
+// then has a cause only for a failure that affects all routes, such as a lost connection, or for errOutsideTx.
 func (c *committer) try(ctx context.Context, units []*txUnit, singly bool) (failed []*txRoute, v verdict) {
 	k, routes := c.conn, routesOf(units)
 	l, err := c.claimLane(ctx, routes)
