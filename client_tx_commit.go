@@ -101,7 +101,8 @@ func (c *committer) commitRest(ctx context.Context, rest []*txUnit) verdict {
 }
 
 // shortageError returns the reason to leave the last unit out when a transaction has too few sessions. It returns nil
-// if cause is not a session shortage, or if not even one destination fits and the unit will not be retried.
+// for any other cause. It also returns nil, which fails the whole transaction, if a lone unit with at most one
+// destination does not fit. The exception is a ConsumeTx unit during a passing shortage, which is retried.
 func (c *committer) shortageError(units []*txUnit, cause error) error {
 	var wide tooWideError
 	switch {
