@@ -94,13 +94,12 @@ func ExampleClient_Send_rabbitMQDelay() {
 	defer cancel()
 	peer := amqpjms.RabbitMQ()
 	peer.Delay = amqpjms.DelayAbsolute
-	peer.TemporaryQueues = true // for Request
+	peer.TemporaryQueues = true // for Request, since this Peer replaces the detected one
 	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", &amqpjms.ClientOptions{Peer: peer})
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer client.Close(context.Background())
-
 	reminders := amqpjms.Producer{Destination: amqpjms.Queue.Named("reminders"), DeliveryDelay: time.Hour}
 	_, err = client.Send(ctx, reminders, amqpjms.NewText("Your parcel is waiting."))
 	if err != nil {
