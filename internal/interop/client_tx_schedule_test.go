@@ -55,6 +55,10 @@ func TestTxWithScheduleThatFailsAfterCommit(t *testing.T) {
 		once = append(once, strconv.Itoa(n))
 	}
 	assert.Equal(t, slices.Sorted(slices.Values(once)), slices.Sorted(slices.Values(c.takeTexts(t, out))), "outputs")
-	assert.Equal(t, []string{bad}, c.takeTexts(t, dead), "dead letters")
+	wantDead := []string{bad}
+	if b.isAtLeast(6, 3, 3) { // which no longer redelivers the input of a commit that it has stored
+		wantDead = nil
+	}
+	assert.Equal(t, wantDead, c.takeTexts(t, dead), "dead letters")
 	assert.Empty(t, c.takeTexts(t, in), "inputs left")
 }

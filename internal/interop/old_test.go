@@ -5,6 +5,8 @@ package interop
 import (
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -20,6 +22,15 @@ func versionOf(product, usual string) string {
 		}
 	}
 	return usual
+}
+
+// isAtLeast reports whether the broker's version is the one with these numbers, or a later one.
+func (b broker) isAtLeast(numbers ...int) bool {
+	var own []int
+	for number := range strings.SplitSeq(b.version, ".") {
+		own = append(own, must(strconv.Atoi(number)))
+	}
+	return slices.Compare(own, numbers) >= 0
 }
 
 // javaTarget returns the directory with the classes and jars for a Java main class.
