@@ -217,7 +217,7 @@ func (c *client) startWithPriority(t *testing.T, q node, priority int32, held in
 	c.service(t).start(t, from, o, handle).attached(t, 1)
 }
 
-// checkConsumerPriority shows that the preferred replica gets all of a burst that is below Held, and that the
+// checkConsumerPriority shows that the preferred replica gets all of a burst of at most half of Held, and that the
 // other replica gets the excess of a larger burst.
 func (c *client) checkConsumerPriority(t *testing.T, q node) {
 	const held, burst = 40, 10
