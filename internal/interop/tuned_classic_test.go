@@ -100,8 +100,10 @@ func TestTunedClassicRefusesWhenFull(t *testing.T) {
 	t.Parallel()
 	c := tunedClassic(t, `<!-- inside <broker> --><systemUsage><systemUsage sendFailIfNoSpace="true"/></systemUsage>`)
 	large := amqpjms.NewText(strings.Repeat("x", 600_000))
-	// fill sends until the broker refuses a message, and returns how many it has accepted.
-	fill := func(t *testing.T, s service, to amqpjms.Destination, want error) (accepted int) {
+	// fill sends until the broker refuses a message, and returns how many it has accepted. It has its own Client,
+	// because Classic 5.17 can let a connection that also consumes send past the limit; see strictActiveMQ.
+	fill := func(t *testing.T, to amqpjms.Destination, want error) (accepted int) {
+		s := c.service(t)
 		for ; accepted < 50; accepted++ {
 			if _, err := s.Send(patiently(t), amqpjms.Producer{Destination: to}, large); err != nil {
 				require.ErrorIs(t, err, amqpjms.ErrNotAccepted)
@@ -135,7 +137,7 @@ func TestTunedClassicRefusesWhenFull(t *testing.T) {
 			s := c.service(t)
 			hold(t, s, test.full)
 			s.requireEmpty(t, test.withRoom) // which creates the queue
-			accepted := fill(t, s, test.to.destination, amqpjms.ErrOutcomeUnknown)
+			accepted := fill(t, test.to.destination, amqpjms.ErrOutcomeUnknown)
 			arrived += len(s.takeTexts(t, test.withRoom)) - accepted
 		})
 	}
@@ -143,13 +145,12 @@ func TestTunedClassicRefusesWhenFull(t *testing.T) {
 
 	for name, to := range map[string]node{"queue": c.queue(t, "plain"), "queue with options": c.queue(t, "options?a=b"), "topic": c.topic(t, "plain")} {
 		t.Run(name, func(t *testing.T) {
-			s := c.service(t)
-			hold(t, s, to)
-			fill(t, s, to.destination, amqpjms.ErrNotSent)
+			hold(t, c.service(t), to)
+			fill(t, to.destination, amqpjms.ErrNotSent)
 		})
 	}
 	t.Run("temporary queue", func(t *testing.T) {
 		open := must(amqpjms.Consumer{Peer: c.broker.peer, Destination: amqpjms.Destination{Kind: amqpjms.TemporaryQueue}}.Open(patiently(t), c.conn, 1, 50))
-		fill(t, c.service(t), open.Destination, amqpjms.ErrNotSent)
+		fill(t, open.Destination, amqpjms.ErrNotSent)
 	})
 }
