@@ -1,0 +1,63 @@
+package amqpjms
+
+import (
+	"errors"
+	"fmt"
+	"runtime/debug"
+)
+
+const inWorkers = "amqpjms: workers: " // the prefix for a panic in a run
+
+// catch calls f, which runs the user's code. It returns a panic as an error that starts with prefix and ends with the
+// stack. The package comment has the rule for callbacks.
+func catch(prefix string, f func()) (panicked error) {
+	defer func() {
+		if p := recover(); p != nil {
+			panicked = fmt.Errorf("%spanic: %v\n\n%s", prefix, p, debug.Stack())
+		}
+	}()
+	f()
+	return nil
+}
+
+const errGoexit = reason("the callback did not return")
+
+// catchAside is like catch, but runs f in its own goroutine, so that the caller survives runtime.Goexit too.
+func catchAside(prefix string, f func()) error {
+	result := make(chan error)
+	go func() {
+		var err error = errGoexit
+		defer func() { result <- err }()
+		err = catch(prefix, f)
+	}()
+	return <-result
+}
+
+// inspectable returns a callback's error, or a brokenError if printing or unwrapping that error would panic.
+func inspectable(err error) error {
+	if err != nil && catch("", func() { _, _ = err.Error(), errors.Is(err, errGoexit) }) != nil {
+		return brokenError{err}
+	}
+	return err
+}
+
+// ownError undoes inspectable, for an error that goes back to the user's code.
+func ownError(err error) error {
+	if broken, ok := err.(brokenError); ok {
+		return broken.own
+	}
+	return err
+}
+
+// A brokenError stands in for an error whose methods panic. It still matches what wraps the broken part, such as
+// [Permanent].
+type brokenError struct{ own error }
+
+func (e brokenError) Error() string {
+	return fmt.Sprintf("%v (reading this %T panics: check whether it is or wraps a nil pointer)", e.own, e.own)
+}
+
+func (e brokenError) Is(target error) (matches bool) {
+	_ = catch("", func() { matches = errors.Is(e.own, target) })
+	return matches
+}
