@@ -17,6 +17,7 @@ const (
 	propertySchedulerAction = "AMQ_SCHEDULER_ACTION"
 	propertyCompressed      = "_AMQ_LARGE_COMPRESSED"
 	propertyLargeSize       = "_AMQ_LARGE_SIZE"
+	propertyLastValue       = "_AMQ_LVQ_NAME"
 	propertyScheduledTime   = "_AMQ_SCHED_DELIVERY"
 	annotationPeriod        = "x-opt-delivery-period"
 	annotationCron          = "x-opt-delivery-cron"
@@ -53,7 +54,7 @@ var (
 		{propertyLargeSize, wasUnpacked, productArtemis, "a core consumer takes it for the size of a large body"},                     // ClientLargeMessageImpl
 		{"JMSXGroupFirstForConsumer", wasDelivered, productArtemis, "the next consumer takes the message for its first of the group"}, // QueueImpl
 		{"_AMQ_DUPL_ID", wasRedirected, productArtemis, "the message is accepted and dropped if its address has seen the value"},      // AMQPMessage
-		{"_AMQ_LVQ_NAME", wasGivenUp, productArtemis, "a last-value queue drops the waiting message with the same value"},             // AMQPMessage
+		{propertyLastValue, wasGivenUp, productArtemis, "a last-value queue drops the waiting message with the same value"},           // AMQPMessage
 	}
 	brokerAnnotations = [...]brokerProperty{
 		{"x-opt-delivery-repeat", wasScheduled, productActiveMQ, startsSchedule},                                    // InboundTransformer
