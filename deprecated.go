@@ -1,7 +1,7 @@
 package amqpjms
 
 // This file keeps the names of release e201a01 working. No other file uses it.
-// See docs/upgrading.md.
+// CHANGELOG.md lists the other changes from that release.
 
 import (
 	"iter"

@@ -292,14 +292,16 @@ func encode(name string, keep func(c byte) bool) string {
 
 const upperHex = "0123456789ABCDEF"
 
-// Destination returns the destination of an address on the peer. If kind is unknown, the longest
-// matching prefix decides, then fallback, and then it is a queue. The name has no prefix and is
-// percent-decoded if the peer encodes names. [Peer.Address] converts it back, or returns an error if
-// the address is empty or not valid UTF-8. A RabbitMQ 4 exchange counts as a topic's prefix, but stays
-// in the name unless it is the exchange that the peer uses for topics.
+// Destination converts an address on the peer to a Destination, and [Peer.Address] converts it back. Destination accepts
+// any address, even one that is empty or not valid UTF-8, which Address refuses.
 //
-// On ActiveMQ Classic the prefix overrides the kind, which that broker leaves unchanged when it moves
-// a message, for example from a virtual topic to a queue. Elsewhere the kind decides, as in Qpid JMS.
+// The result has the given kind, as in Qpid JMS. If kind is unknown, the address's prefix decides: QueuePrefix or
+// TopicPrefix, whichever is the longer match. The address of a RabbitMQ 4 exchange is a topic too. If nothing matches,
+// the kind is fallback, or Queue if fallback is unknown too. On ActiveMQ Classic, a prefix even overrides the given kind.
+// That broker does not update a message's kind when it moves the message, for example from a virtual topic to a queue.
+//
+// The result's Name is the address without the prefix of its kind, percent-decoded if the peer encodes names. For a
+// RabbitMQ exchange other than the one in TopicPrefix, the Name is the whole address.
 func (p Peer) Destination(address string, kind, fallback DestinationKind) Destination {
 	kind, name, kept := p.destination(address, kind, fallback)
 	return Destination{kind, name, kept}

@@ -37,13 +37,15 @@ type Forwarder struct {
 	// only a message without a header; see [HeaderFrom].
 	NodeDefault DeliveryMode
 
-	// Served says that From has already held the messages back. Their delay is removed, due or not.
+	// Served makes the Forwarder remove each message's delay, whether or not the delay has elapsed. It was meant for
+	// messages that From has already held back.
 	//
-	// Deprecated: A delivery time in the past has no effect. Use a [Change] to remove any other.
+	// Deprecated: Leave Served unset, because a delivery time in the past delays nothing. To remove a delay that has not
+	// elapsed, use a [Change].
 	Served bool `json:",omitzero"`
 }
 
-// delay returns the request to forward.
+// delay returns the delay to write for the next peer, or the zero DelayRequest if there is none.
 func (f *Forwarder) delay(d *delays, now time.Time) (DelayRequest, error) {
 	if f.Served {
 		return DelayRequest{}, nil
@@ -55,7 +57,7 @@ func (f *Forwarder) delay(d *delays, now time.Time) (DelayRequest, error) {
 	return f.inNextForm(request, now)
 }
 
-// inNextForm returns a request in the next peer's form, or an error if that peer would deliver too early.
+// inNextForm converts a delay to the next peer's form. It returns an error if that peer would deliver too early.
 func (f *Forwarder) inNextForm(request DelayRequest, now time.Time) (DelayRequest, error) {
 	if request.Form == DelayUnset {
 		return DelayRequest{}, nil
@@ -69,7 +71,7 @@ func (f *Forwarder) inNextForm(request DelayRequest, now time.Time) (DelayReques
 	return request, nil
 }
 
-// forwardedForm returns the form in which a delay is forwarded to a peer whose own form is given.
+// forwardedForm returns the absolute form of delay to use for a peer whose Delay is own.
 func forwardedForm(own DelayForm) DelayForm {
 	if own == DelayEnqueueTime {
 		return own
@@ -77,7 +79,8 @@ func forwardedForm(own DelayForm) DelayForm {
 	return DelayAbsolute
 }
 
-// annotation returns the annotation for a request that is forwarded to a broker now.
+// annotation returns the annotation that states the delay to the broker. A time that has passed by now becomes a timestamp
+// if the broker would treat a number as a delay.
 func (d DelayRequest) annotation(broker *Peer, now time.Time) numberEntry {
 	annotation, _ := d.Form.entries(d.Time, 0)
 	if d.Form == DelayAbsolute && broker.takesPastTimeForDelay() && d.Due(now) {
@@ -93,24 +96,29 @@ func (h Header) forwarded(nodeDefault DeliveryMode) Header {
 	return h
 }
 
-// Append appends a copy of an encoded message to dst, as forwarded now. It makes durable explicit
-// ([Header.Explicit]), removes first-acquirer, delivery-count and delivery annotations, and
-// replaces the delay with its end time ([Forwarder.To]). Like [Stamp.Apply], it removes stale broker
-// properties, and nulls that would close the next peer's receivers: annotations for RabbitMQ, and the body
-// with Peer.NoNullBody. For RabbitMQ, a message without a body gets an empty one. A ttl of 0, which JMS reads
-// as none, is omitted if the next peer would expire the message. Any other ttl is kept; see [Header.LowerTTL].
-// The rest keeps its encoding, including addresses.
+// Append appends a copy of the encoded message msg to dst, adapted to the next peer. now is the time of forwarding. Append
+// makes these changes, and keeps everything else as it is encoded, including addresses:
 //
-// On error, a *[WireError] or *[ValueError], it returns dst unchanged: for a malformed message or
-// delay, a relative delay without a creation-time, and a delay that has not elapsed if the next peer cannot
-// delay. dst must not overlap msg. Without a delay, stale properties, such nulls or a missing body it
-// allocates only to grow dst.
+//   - It makes durable explicit ([Header.Explicit]), and removes first-acquirer, delivery-count and delivery annotations.
+//   - It replaces a delay with the time at which the delay ends; see [Forwarder.To].
+//   - It removes stale broker properties, as [Stamp.Apply] does.
+//   - It removes nulls that would close the next peer's receivers: null annotations for RabbitMQ, and a null body if
+//     To.NoNullBody is set.
+//   - For RabbitMQ, it gives an empty body to a message that has none.
+//   - It omits a ttl of 0, which JMS reads as no ttl, if the next peer would expire the message. To lower any other ttl, see
+//     [Header.LowerTTL].
+//
+// Append fails if the message or its delay is malformed, if a relative delay has no creation-time, or if a delay has not
+// elapsed and the next peer cannot delay. It then returns dst unchanged, with a *[WireError] or *[ValueError].
+//
+// dst must not overlap msg. Append allocates only to grow dst, unless the message has a delay, stale properties, a null to
+// remove or a missing body.
 func (f Forwarder) Append(dst, msg []byte, now time.Time) ([]byte, error) {
 	return f.appendFor(&f.To, dst, msg, now)
 }
 
-// appendFor is Append for the broker that will read the header and the delay. A Client may have detected
-// another broker than To.
+// appendFor implements Append. broker is the product that will read the header and the delay. It differs from f.To if a
+// Client has detected a product other than its configured Peer.
 func (f *Forwarder) appendFor(broker *Peer, dst, msg []byte, now time.Time) ([]byte, error) {
 	var m RawMessage
 	if err := m.Parse(msg); err != nil {
@@ -143,7 +151,8 @@ func (f *Forwarder) appendFor(broker *Peer, dst, msg []byte, now time.Time) ([]b
 	return c.appendTo(dst, &m)
 }
 
-// adaptEncodedBody is adaptEmptyBody for an encoded message. It appends the annotation that keeps the kind.
+// adaptEncodedBody is like adaptEmptyBody, but for an encoded message. If it changes m.Body, it appends an entry to
+// annotations that preserves the message's kind.
 func (f *Forwarder) adaptEncodedBody(broker *Peer, m *RawMessage, annotations []Entry) []Entry {
 	switch {
 	case f.To.NoNullBody:
@@ -154,7 +163,7 @@ func (f *Forwarder) adaptEncodedBody(broker *Peer, m *RawMessage, annotations []
 	return annotations
 }
 
-// removeNullBody is adaptEmptyBody for an encoded null. It appends the annotation that keeps the kind.
+// removeNullBody calls setEmptyBody if m's body is an amqp-value null.
 func (f *Forwarder) removeNullBody(m *RawMessage, annotations []Entry) []Entry {
 	r := wire.NewReader(m.Body)
 	if r.Len() == 0 || readSection(&r) != SectionAMQPValue || !r.Null() {
@@ -164,7 +173,7 @@ func (f *Forwarder) removeNullBody(m *RawMessage, annotations []Entry) []Entry {
 	return f.setEmptyBody(m, Body{Annotation: kind, Value: amqp.Null{}}, r.Remaining(), annotations)
 }
 
-// addBody is adaptEmptyBody for an encoded message without a body section, such as Qpid JMS's plain Message.
+// addBody calls setEmptyBody if m has no body section, as with Qpid JMS's plain Message.
 func (f *Forwarder) addBody(m *RawMessage, annotations []Entry) []Entry {
 	r := wire.NewReader(m.Body)
 	if r.Len() > 0 && readSection(&r) != SectionFooter {
@@ -177,7 +186,8 @@ func (f *Forwarder) addBody(m *RawMessage, annotations []Entry) []Entry {
 	return f.setEmptyBody(m, Body{Annotation: int8(kind)}, m.Body, annotations)
 }
 
-// setEmptyBody gives m an empty body as it is sent to the next peer, and a footer. It appends the annotation of the kind.
+// setEmptyBody replaces m.Body with the empty body b, in the form that the next peer needs, followed by footer. It appends
+// an entry to annotations that states b's kind.
 func (f *Forwarder) setEmptyBody(m *RawMessage, b Body, footer []byte, annotations []Entry) []Entry {
 	b = b.Outgoing(f.To)
 	sections, _ := b.appendSections(nil, 0) // none, a null or empty data
@@ -198,7 +208,7 @@ func (f Forwarder) Forward(m *amqp.Message, now time.Time) (*amqp.Message, error
 	return f.forwardFor(&f.To, m, now)
 }
 
-// forwardFor is to Forward what appendFor is to Append.
+// forwardFor implements Forward. appendFor explains broker.
 func (f *Forwarder) forwardFor(broker *Peer, m *amqp.Message, now time.Time) (*amqp.Message, error) {
 	if m == nil {
 		return nil, errNilMessage()
@@ -247,8 +257,8 @@ func (f *Forwarder) forwardFor(broker *Peer, m *amqp.Message, now time.Time) (*a
 	return out, nil
 }
 
-// adaptEmptyBody gives a missing or null body the form that the next peer needs. If the message
-// would then read as another kind, it gets the annotation of its own.
+// adaptEmptyBody gives a missing or null body the form that the next peer needs. If that form would make the
+// message read as another kind, adaptEmptyBody annotates the original kind.
 func (f *Forwarder) adaptEmptyBody(m *amqp.Message) {
 	if len(m.Data)+len(m.Sequence) > 0 || m.Value != nil && !isNull(m.Value) {
 		return
@@ -266,7 +276,7 @@ func (f *Forwarder) adaptEmptyBody(m *amqp.Message) {
 	}
 }
 
-// delayedAnnotations returns annotations with this delay and no other.
+// delayedAnnotations returns a with every delay replaced by the given one, which may be zero. It does not change a.
 func delayedAnnotations(a amqp.Annotations, delay numberEntry) amqp.Annotations {
 	if len(a) == 0 && delay.name == "" {
 		return a // keep an empty section
@@ -281,7 +291,7 @@ func delayedAnnotations(a amqp.Annotations, delay numberEntry) amqp.Annotations 
 	})
 }
 
-// nullAnnotations returns the entries of a Change that remove the message annotations that are null.
+// nullAnnotations returns Change entries that remove m's null annotations.
 func (m *RawMessage) nullAnnotations() (entries []Entry) {
 	var r wire.Reader
 	for _, n := enterMap(&r, m.MessageAnnotations); n > 0 && r.Err() == nil; n-- {
@@ -298,8 +308,8 @@ const (
 	propertyDeadLetterSource = "DeadLetterSource"
 )
 
-// appendForward appends the message as it is forwarded to a destination of a peer, which was detected as broker.
-// The time since its receipt counts against its ttl [amqp 3.2.1].
+// appendForward appends the message to dst as a Client forwards it to a destination. peer is the Client's Peer, and broker
+// is the detected product. The time since the message was received is deducted from its ttl [amqp 3.2.1].
 func (v View) appendForward(dst []byte, peer Peer, broker *Peer, to Destination, now time.Time) ([]byte, error) {
 	f := v.forwarder(peer)
 	var encoded []byte
@@ -339,7 +349,7 @@ func (f *Forwarder) marshalFor(broker *Peer, m *amqp.Message, now time.Time) ([]
 	return m.MarshalBinary()
 }
 
-// withDelayAdvice makes the error for a relative delay without a creation-time say how to pass the message on.
+// withDelayAdvice adds a workaround to the error for a relative delay without a creation-time. Other errors are unchanged.
 func withDelayAdvice(err error) error {
 	if e, ok := err.(*ValueError); ok && strings.HasSuffix(e.Err.Error(), "counts from is missing") {
 		return &ValueError{What: e.What, Value: e.Value, Err: fmt.Errorf("%w; if the delay is over, remove %s with a Change", e.Err, e.What)}
@@ -347,8 +357,8 @@ func withDelayAdvice(err error) error {
 	return err
 }
 
-// appendDeadLetter appends the copy of a message that the consumer has given up. A malformed message
-// becomes the data body of a new one.
+// appendDeadLetter appends the dead-letter copy of a message to dst. A malformed message becomes the data body of a new
+// message.
 func (c Consumer) appendDeadLetter(dst, encoded []byte, to Destination, why string, now time.Time) ([]byte, error) {
 	var m RawMessage
 	err := m.Parse(encoded)
@@ -371,12 +381,12 @@ func (c Consumer) appendWrappedDeadLetter(dst, encoded []byte, to Destination, w
 	return Editor{}.Append(dst, s, &Message{Body: BytesBody(encoded), Properties: c.deadLetterNotes(why)})
 }
 
-// deadLetterNotes returns the properties that tell why and where a message was given up.
+// deadLetterNotes returns the properties that state a dead letter's reason and source.
 func (c Consumer) deadLetterNotes(why string) []Entry {
 	return []Entry{{propertyDeadLetterReason, why}, {propertyDeadLetterSource, cmp.Or(c.Destination.Name, c.Destination.Address)}}
 }
 
-// timeless returns the change that forwards a message without ttl and delay, and sets properties.
+// timeless returns a Change that forwards m without its ttl, delay and schedule, and adds the given properties.
 func (m *RawMessage) timeless(nodeDefault DeliveryMode, properties []Entry) Change {
 	header := m.Header.forwarded(nodeDefault)
 	header.TTL = Opt[uint32]{}
@@ -389,8 +399,8 @@ func (m *RawMessage) timeless(nodeDefault DeliveryMode, properties []Entry) Chan
 	return Change{Header: Some(header), DropDeliveryAnnotations: true, Annotations: delays[:], ApplicationProperties: properties}
 }
 
-// appendRedirected appends the message with a change and a new destination, and without what its
-// history outdates.
+// appendRedirected appends m to dst, changed by c and addressed to a new destination. It removes the broker properties and
+// annotations that are stale after the history h.
 func (m *RawMessage) appendRedirected(dst []byte, c Change, peer Peer, to Destination, h history) ([]byte, error) {
 	c, fields, err := m.redirect(c, peer, to, h)
 	if err != nil {
@@ -402,7 +412,7 @@ func (m *RawMessage) appendRedirected(dst []byte, c Change, peer Peer, to Destin
 // rawFields holds the encoded fields of a properties section. A nil field is absent.
 type rawFields [propertiesFields]RawValue
 
-// redirect returns the change and the fields that appendRedirected writes.
+// redirect returns the edits that appendRedirected makes: c with further entries, and the new fields of the properties section.
 func (m *RawMessage) redirect(c Change, peer Peer, to Destination, h history) (_ Change, fields rawFields, _ error) {
 	address, err := peer.Address(to)
 	if err != nil {
@@ -429,14 +439,14 @@ func (m *RawMessage) redirect(c Change, peer Peer, to Destination, h history) (_
 	return c, fields, nil
 }
 
-// appendChanged appends the message with a change, and with other fields.
+// appendChanged appends m to dst, changed by c, with fields as its properties section.
 func (m *RawMessage) appendChanged(dst []byte, c Change, fields *rawFields) ([]byte, error) {
 	changed := *m
 	changed.Properties = propertiesSection(fields[:])
 	return c.AppendTo(dst, &changed)
 }
 
-// propertiesSection returns a properties section with encoded fields, of which nil ones are absent.
+// propertiesSection builds a properties section from encoded fields. A nil field is written as null.
 func propertiesSection(fields []RawValue) []byte {
 	b := wire.AppendDescriptor(nil, uint64(SectionProperties))
 	start := len(b)

@@ -11,19 +11,22 @@ import (
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
-// Parts returns the whole message, read in one pass: what its producer set, and what its application
-// set. It is the inverse of [Editor.Append]. The error reports a malformed field, property, annotation or body; the
-// other methods still read the rest.
+// Parts reads the whole message in one pass, as the inverse of [Editor.Append]. The Stamp holds what the producer set, and
+// the Message what the application set. Parts fails if any field, property, annotation or body is malformed. The View's
+// other methods can still read the intact parts.
 //
-// A property or annotation of a JMS type is a plain Go value. One of another type, or with a name
-// that an [Editor] would refuse, is a [Value]; [ValueOf] reads both. Bytes and Values can alias the
-// message. The strings of an encoded message share one allocation: clone one that you keep for a long time. If the
-// consumer's Peer cannot write the message's delay, the Stamp's Peer has a delay form that can. Delivery
-// annotations, the footer, and annotations whose key is not a symbol are omitted; so are an empty content-type or
-// content-encoding, an expiry time of 0, and a delivery time before the timestamp.
+// Properties and annotations of JMS types become plain Go values. An entry becomes a [Value] if it has another type, or a
+// name that an [Editor] would refuse; [ValueOf] reads both forms. In a map body, symbol keys become strings, and a key that
+// Go cannot hash is an error. Byte slices and Values can alias the message. The strings of an encoded message share one
+// allocation, so clone any string that you keep for long.
 //
-// In a body's map, keys that are symbols become strings, and a key that Go cannot hash is an error. Append omits a ttl
-// of 0 for a broker that would expire the message, and refuses a delay combined with the AMQ_SCHEDULED_DELAY property.
+// Passing the parts to Editor.Append restores the message, with these differences:
+//
+//   - Parts omits the delivery annotations, the footer, and annotations whose key is not a symbol.
+//   - Parts omits an empty content-type or content-encoding, an expiry time of 0, and a delivery time before the timestamp.
+//   - If the consumer's Peer cannot write the message's delay, Parts gives the Stamp's Peer a delay form that can.
+//   - Append omits a ttl of 0 if the broker would expire the message because of it.
+//   - Append refuses a message that has both a delay and the AMQ_SCHEDULED_DELAY property.
 //
 // The Message keeps the values that brokers use for routing and deduplication, such as Artemis's _AMQ_DUPL_ID. To
 // pass a message on to another destination, use [Client.Resend], which removes those values. If you make several

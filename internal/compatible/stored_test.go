@@ -28,7 +28,7 @@ type storedSettings struct {
 		ByKind   map[amqpjms.DestinationKind]amqpjms.DeliveryMode `xml:"-"`
 		Quoted   amqpjms.DeliveryMode                             `json:",string" xml:",attr"`
 
-		// These embedded the package's types, and have had the edit of docs/upgrading.md.
+		// These embedded the package's types, and have had the edit under "Embedded types" in docs/configuration.md.
 		Route struct {
 			Destination
 			Weight int

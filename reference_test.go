@@ -1,0 +1,61 @@
+package amqpjms
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+const manualURL = "https://github.com/amqpjms/amqpjms/blob/HEAD/"
+
+var pageMention = regexp.MustCompile(`(\[|` + regexp.QuoteMeta(manualURL) + `)?(docs/[\w-]+\.md)(?:#([\w-]+))?`)
+
+// publicComments returns the comments of a file that pkg.go.dev shows. For a field, it links only URLs.
+func publicComments(t *testing.T, path, source string) (ofDeclarations, ofFields []string) {
+	file, err := parser.ParseFile(token.NewFileSet(), path, source, parser.ParseComments)
+	require.NoError(t, err)
+	ofDeclarations = append(ofDeclarations, file.Doc.Text())
+	ast.FileExports(file)
+	for node := range ast.Preorder(file) {
+		switch node := node.(type) {
+		case *ast.FuncDecl:
+			ofDeclarations = append(ofDeclarations, node.Doc.Text())
+		case *ast.GenDecl:
+			ofDeclarations = append(ofDeclarations, node.Doc.Text())
+		case *ast.Field:
+			ofFields = append(ofFields, node.Doc.Text(), node.Comment.Text())
+		}
+	}
+	return ofDeclarations, ofFields
+}
+
+func TestReferenceLinksToManual(t *testing.T) {
+	unlinked := []string{"message.go", "outcome.go", "peer.go", "view.go", "workers.go"} // files of 4e56a4a
+	pages, links := filesMatching(t, "docs/*.md"), 0
+	for path, source := range filesMatching(t, "*.go", "amqpjmstest/*.go") {
+		if strings.HasSuffix(path, "_test.go") {
+			continue
+		}
+		ofDeclarations, ofFields := publicComments(t, path, source)
+		for i, comment := range slices.Concat(ofDeclarations, ofFields) {
+			for _, mention := range pageMention.FindAllStringSubmatch(comment, -1) {
+				isURL, page, anchor := mention[1] == manualURL, mention[2], mention[3]
+				isDefined := mention[1] == "[" && i < len(ofDeclarations) && strings.Contains(comment, "\n["+page+"]: "+manualURL+page)
+				assert.True(t, isURL || isDefined || slices.Contains(unlinked, path), "%s: %s is not a link", path, page)
+				assert.NotEmpty(t, pages[page], "%s: %s", path, page)
+				if anchor != "" {
+					links++
+					assert.Contains(t, anchorsOf(pages[page]), anchor, "%s: %s", path, page)
+				}
+			}
+		}
+	}
+	require.NotZero(t, links)
+}
