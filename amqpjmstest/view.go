@@ -15,6 +15,9 @@ func View(m *amqpjms.Message) (amqpjms.View, error) {
 	b := NewBroker()
 	defer b.Close()
 	ctx, to := context.Background(), amqpjms.Queue.Named("test")
+	b.lock()
+	b.queues[to.Name] = b.newDeadLetterQueue() // keeps a message that expires before it is read
+	b.unlock()
 	client, err := amqpjms.Dial(ctx, "amqp://test", b.Options())
 	if err != nil {
 		return amqpjms.View{}, err

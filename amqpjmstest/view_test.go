@@ -40,6 +40,23 @@ func TestViewOfAnInvalidMessage(t *testing.T) {
 	}
 }
 
+// The message must not expire before View has read it. Virtual time would stand still during the call, so the test repeats
+// the call until many have crossed a millisecond.
+func TestViewOfAMessageThatExpiresAtOnce(t *testing.T) {
+	m := amqpjms.NewText("a")
+	m.TTL = amqpjms.Some[uint32](1)
+	for range 500 {
+		v, err := View(m)
+		require.NoError(t, err)
+		text, err := v.Text()
+		require.NoError(t, err)
+		require.Equal(t, amqpjms.Some("a"), text)
+		expiration, err := v.Expiration()
+		require.NoError(t, err)
+		require.NotZero(t, expiration)
+	}
+}
+
 func TestViewOfTheZeroMessage(t *testing.T) {
 	v, err := View(new(amqpjms.Message))
 	require.NoError(t, err)
