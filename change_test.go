@@ -110,6 +110,71 @@ func TestAppendExplicit(t *testing.T) {
 	}
 }
 
+// The destination can be any part of the message's own buffer.
+func TestAppendInPlace(t *testing.T) {
+	const rest = `00 53 72 c1 07 02 a3 03 "x-a" 41  00 53 77 a1 1a "abcdefghijklmnopqrstuvwxyz"`
+	const durable = `00 53 70 c0 02 01 41`
+	change := func(c Change) func(dst, msg []byte) ([]byte, error) {
+		return func(dst, msg []byte) ([]byte, error) {
+			var m RawMessage
+			if err := m.Parse(msg); err != nil {
+				return dst, err
+			}
+			return c.AppendTo(dst, &m)
+		}
+	}
+	header := Some(Header{Mode: Persistent})
+	for name, call := range map[string]struct {
+		appendTo func(dst, msg []byte) ([]byte, error)
+		inPlace  bool // it uses the buffer if the result fits
+	}{
+		"AppendExplicit":    {func(dst, msg []byte) ([]byte, error) { return AppendExplicit(dst, msg, Persistent) }, true},
+		"Change of header":  {change(Change{Header: header}), true},
+		"Change of entries": {change(Change{Header: header, Annotations: []Entry{{Name: "x-absent"}}}), false},
+		"Forwarder": {func(dst, msg []byte) ([]byte, error) {
+			return Forwarder{NodeDefault: Persistent}.Append(dst, msg, sentAt())
+		}, false},
+	} {
+		for _, row := range []struct{ name, msg, want string }{
+			{"no header", rest, durable + rest},
+			{"header grows", `00 53 70 45` + rest, durable + rest},
+			{"header keeps its size", `00 53 70 c0 02 01 40` + rest, durable + rest},
+			{"header shrinks", `00 53 70 d0 00000006 00000001 56 01` + rest, durable + rest},
+			{"only a header", `00 53 70 45`, durable},
+			{"error", `00 53 70 45 00 53 72 c1 07`, ``},
+		} {
+			t.Run(name+"/"+row.name, func(t *testing.T) {
+				msg, want := encoded(t, row.msg), encoded(t, row.want)
+				for _, spare := range []int{0, 1, 3, 7, 1000} {
+					for _, at := range []struct{ dst, msg int }{{0, 0}, {4, 4}, {0, 2}, {0, 10}, {2, 0}} { // where dst ends and msg starts
+						buffer := make([]byte, at.msg+len(msg)+spare)
+						copy(buffer[at.msg:], msg)
+						before := bytes.Clone(buffer)
+						got, err := call.appendTo(buffer[:at.dst], slices.Clip(buffer[at.msg:][:len(msg)]))
+						require.Equal(t, slices.Concat([]byte{}, before[:at.dst], want), slices.Concat([]byte{}, got), "%d spare bytes, at %v", spare, at)
+						require.Equal(t, row.want == "", err != nil)
+						if err != nil {
+							require.Equal(t, before, buffer)
+						} else if call.inPlace && len(got) <= len(buffer) {
+							require.Same(t, &buffer[0], &got[0])
+						}
+					}
+				}
+			})
+		}
+	}
+	t.Run("no allocation", func(t *testing.T) {
+		buffer := encoded(t, durable+rest)
+		allocs(t, 0, "AppendExplicit", func() { buffer = must(AppendExplicit(buffer[:0], buffer, Persistent)) })
+	})
+	t.Run("an invalid entry leaves the bytes", func(t *testing.T) {
+		buffer := slices.Grow(encoded(t, rest), 1000)
+		_, err := change(Change{Header: header, Annotations: []Entry{{"x-b", []any{}}}})(buffer[:0], buffer)
+		require.Error(t, err)
+		require.Equal(t, encoded(t, rest), buffer)
+	})
+}
+
 // AppendExplicit is idempotent and changes nothing else in any message.
 func FuzzAppendExplicit(f *testing.F) {
 	seed(f, func(wire []byte) { f.Add(wire, uint8(Persistent)) })
