@@ -239,7 +239,10 @@ func (b *Body) textToData(p *Peer) {
 	if !p.TextAsData {
 		return
 	}
+	held := b.Value
+	b.Value = asWritten(held)
 	if text, ok := b.labelAsData(); ok {
-		b.Data, b.Value = [][]byte{[]byte(text)}, nil
+		b.Data, held = [][]byte{[]byte(text)}, nil
 	}
+	b.Value = held // any other body keeps its pointer
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"reflect"
 	"slices"
 	"time"
 
@@ -89,6 +90,29 @@ func scalarFrom(v any) scalar {
 		return scalar{typ: wire.Described}
 	}
 	return scalar{}
+}
+
+// asWritten returns the plain value that go-amqp writes for v: the value behind a pointer, and the symbol or number
+// behind a type such as amqp.ErrCond. It returns other values unchanged, including pointers that go-amqp cannot write.
+func asWritten(v any) any {
+	switch v := v.(type) {
+	case nil, string, *amqp.Error, *amqp.StateAccepted, *amqp.StateModified, *amqp.StateReceived, *amqp.StateRejected, *amqp.StateReleased:
+		return v // the usual values, and the pointers that go-amqp decodes
+	case amqp.ErrCond, amqp.ExpiryPolicy:
+		return amqp.Symbol(reflect.ValueOf(v).String())
+	case amqp.SenderSettleMode, amqp.ReceiverSettleMode:
+		return uint8(reflect.ValueOf(v).Uint())
+	case amqp.Durability:
+		return uint32(v)
+	}
+	r := reflect.ValueOf(v)
+	if r.Kind() != reflect.Pointer || r.IsNil() || r.Elem().Kind() == reflect.Pointer || r.Elem().Kind() == reflect.Interface {
+		return v
+	}
+	if plain := asWritten(r.Elem().Interface()); scalarFrom(plain).typ != wire.None {
+		return plain
+	}
+	return v
 }
 
 func bit(b bool) uint64 {
@@ -433,7 +457,7 @@ func (v RawValue) Described() (descriptor, value RawValue, ok bool) {
 }
 
 // shown converts go-amqp's types without exported names: an array of ubyte to []byte, a described
-// value to [Described]. It reports whether v changed.
+// value to [Described]. It also applies asWritten, and reports whether v changed.
 func shown(v any) (any, bool) {
 	switch v := v.(type) {
 	case nil, []byte, string, amqp.Symbol, bool, int8, int16, int32, int64, uint8, uint16, uint32, uint64, float32, float64,
@@ -442,13 +466,15 @@ func shown(v any) (any, bool) {
 	case RawValue:
 		return v.shown()
 	}
+	had := reflect.TypeOf(v)
+	v = asWritten(v)
 	if b, ok := goamqp.UbyteArray(v); ok {
 		return b, true
 	}
 	if descriptor, value, ok := goamqp.Described(v); ok {
 		return Described{descriptor, value}, true
 	}
-	return v, false
+	return v, reflect.TypeOf(v) != had
 }
 
 // shown returns an array of ubyte as bytes.

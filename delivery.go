@@ -278,6 +278,7 @@ func (f DelayForm) number(v RawValue) number {
 
 // numberFrom is number for a Go value.
 func (f DelayForm) numberFrom(v any) number {
+	v = asWritten(v)
 	if text, ok := textFrom(v); ok && delayForms[f].property {
 		return decimalOr(text, numberFrom(v))
 	}
@@ -404,9 +405,12 @@ func (d DelayRequest) RejectError() (condition, description string) {
 	return "amqp:not-implemented", "delayed delivery is not supported; the message requests it by " + d.Form.String()
 }
 
-// annotationOf returns a message annotation, or nil. go-amqp decodes keys as strings, but programs
-// can also use symbols.
-func annotationOf(m *amqp.Message, name string) any {
+// annotationOf returns a message annotation as go-amqp writes it, or nil.
+func annotationOf(m *amqp.Message, name string) any { return asWritten(heldAnnotation(m, name)) }
+
+// heldAnnotation returns a message annotation as m holds it, or nil. go-amqp decodes keys as strings, but
+// programs can also use symbols.
+func heldAnnotation(m *amqp.Message, name string) any {
 	if a, ok := m.Annotations[name]; ok || len(m.Annotations) == 0 {
 		return a
 	}

@@ -286,9 +286,9 @@ func (v View) ApplicationProperty(name string) Value {
 }
 
 func applicationProperty(name string, p any, exists bool) Value {
-	v := Value{what: "property", name: name, raw: p, exists: exists}
+	v := Value{what: "property", name: name, raw: asWritten(p), exists: exists}
 	if exists {
-		v.s = scalarFrom(p)
+		v.s = scalarFrom(v.raw)
 	}
 	return v
 }

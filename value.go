@@ -31,8 +31,8 @@ type Value struct {
 const anyValue = "value"
 
 // ValueOf returns a Value for v: a value that go-amqp decodes, a uuid.UUID, a [RawValue] or a Value.
-// nil is a null, and a nil RawValue is an absent value. Errors contain name, but not v, which may be
-// part of a body.
+// nil is a null, and a nil RawValue is an absent value. A pointer reads as the value that it points to now.
+// Errors contain name, but not v, which may be part of a body.
 func ValueOf(name string, v any) Value {
 	switch v := v.(type) {
 	case RawValue:
@@ -40,6 +40,7 @@ func ValueOf(name string, v any) Value {
 	case Value:
 		return v
 	}
+	v = asWritten(v)
 	return Value{what: anyValue, name: name, s: scalarFrom(v), raw: v, exists: true}
 }
 
