@@ -96,7 +96,8 @@ func scalarFrom(v any) scalar {
 // behind a type such as amqp.ErrCond. It returns other values unchanged, including pointers that go-amqp cannot write.
 func asWritten(v any) any {
 	switch v := v.(type) {
-	case nil, string, *amqp.Error, *amqp.StateAccepted, *amqp.StateModified, *amqp.StateReceived, *amqp.StateRejected, *amqp.StateReleased:
+	case nil, string, bool, int8, int32, int64,
+		*amqp.Error, *amqp.StateAccepted, *amqp.StateModified, *amqp.StateReceived, *amqp.StateRejected, *amqp.StateReleased:
 		return v // the usual values, and the pointers that go-amqp decodes
 	case amqp.ErrCond, amqp.ExpiryPolicy:
 		return amqp.Symbol(reflect.ValueOf(v).String())

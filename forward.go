@@ -111,8 +111,8 @@ func (h Header) forwarded(nodeDefault DeliveryMode) Header {
 // Append fails if the message or its delay is malformed, if a relative delay has no creation-time, or if a delay has not
 // elapsed and the next peer cannot delay. It then returns dst unchanged, with a *[WireError] or *[ValueError].
 //
-// dst must not overlap msg. Append allocates only to grow dst, unless the message has a delay, stale properties, a null to
-// remove or a missing body.
+// Append allocates only to grow dst, unless dst overlaps msg, or the message has a delay, stale properties, a null to remove
+// or a missing body.
 func (f Forwarder) Append(dst, msg []byte, now time.Time) ([]byte, error) {
 	return f.appendFor(&f.To, dst, msg, now)
 }

@@ -276,7 +276,7 @@ func (v View) Property(name string) Value {
 func (v View) ApplicationProperty(name string) Value {
 	if v.raw == nil {
 		p, ok := v.message().ApplicationProperties[name]
-		return applicationProperty(name, p, ok)
+		return applicationProperty(name, asWritten(p), ok)
 	}
 	p, err := v.raw.findNull(v.raw.ApplicationProperties, wire.String, name, true)
 	if err != nil {
@@ -285,10 +285,11 @@ func (v View) ApplicationProperty(name string) Value {
 	return rawValueOf("property", name, p)
 }
 
+// applicationProperty takes the result of asWritten. With that call inside, it would not be inlined into selectors.
 func applicationProperty(name string, p any, exists bool) Value {
-	v := Value{what: "property", name: name, raw: asWritten(p), exists: exists}
+	v := Value{what: "property", name: name, raw: p, exists: exists}
 	if exists {
-		v.s = scalarFrom(v.raw)
+		v.s = scalarFrom(p)
 	}
 	return v
 }
@@ -303,7 +304,7 @@ func (v View) ApplicationProperties() iter.Seq2[string, Value] {
 			return
 		}
 		for name, p := range v.message().ApplicationProperties {
-			if !yield(name, applicationProperty(name, p, true)) {
+			if !yield(name, applicationProperty(name, asWritten(p), true)) {
 				return
 			}
 		}

@@ -197,7 +197,7 @@ func tracesOf(m *amqp.Message) traces {
 	return traces{
 		property: func(name string) Value {
 			p, ok := m.ApplicationProperties[name]
-			return applicationProperty(name, p, ok)
+			return applicationProperty(name, asWritten(p), ok)
 		},
 		size: func() Opt[int] { return bodyOf(m).bytesLen(0) },
 	}

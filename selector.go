@@ -136,7 +136,7 @@ func (s Selector) evaluate(v View) (selector.Truth, int) {
 				return v.selectorField(name)
 			}
 			p, ok := v.message().ApplicationProperties[name.Text]
-			x, _ := selectorValue(applicationProperty(name.Text, p, ok))
+			x, _ := selectorValue(applicationProperty(name.Text, asWritten(p), ok))
 			return x
 		})
 	}
