@@ -6,21 +6,23 @@ import (
 	"runtime/debug"
 )
 
-const inWorkers = "amqpjms: workers: " // the prefix for a panic in a run
+const (
+	inWorkers = "amqpjms: workers: " // the prefix for a panic in a run
+	errPanic  = reason("the callback panicked")
+	errGoexit = reason("the callback did not return")
+)
 
 // catch calls f, which runs the user's code. It returns a panic as an error that starts with prefix and ends with the
 // stack. The package comment has the rule for callbacks.
 func catch(prefix string, f func()) (panicked error) {
 	defer func() {
 		if p := recover(); p != nil {
-			panicked = fmt.Errorf("%spanic: %v\n\n%s", prefix, p, debug.Stack())
+			panicked = errPanic.mark(fmt.Errorf("%spanic: %v\n\n%s", prefix, p, debug.Stack()))
 		}
 	}()
 	f()
 	return nil
 }
-
-const errGoexit = reason("the callback did not return")
 
 // catchAside is like catch, but runs f in its own goroutine, so that the caller survives runtime.Goexit too.
 func catchAside(prefix string, f func()) error {

@@ -58,5 +58,5 @@ func (l *usersLink) settle(ctx context.Context, works []*work, state amqp.Delive
 // isCondition reports whether err wraps an amqp.Error with one of the conditions.
 func isCondition(err error, conditions ...amqp.ErrCond) bool {
 	var remote *amqp.Error
-	return errors.As(err, &remote) && slices.Contains(conditions, remote.Condition)
+	return errors.As(err, &remote) && remote != nil && slices.Contains(conditions, remote.Condition)
 }

@@ -121,13 +121,9 @@ func TestNilPointerErrorFailsMessage(t *testing.T) {
 func TestWorkersPassNilPointerErrorToFailed(t *testing.T) {
 	withRigs(t, nilPointerErrors(), func(t *testing.T, g *rig, own error) {
 		g.publish("q", "x")
-		conn := must(amqp.NewConn(t.Context(), g.broker.Dial(), &amqp.ConnOptions{IdleTimeout: -1, SASLType: amqp.SASLTypePlain("user", rigPassword)}))
-		defer conn.Close()
-		receiver := must(must(conn.NewSession(t.Context(), nil)).NewReceiver(t.Context(), "q", &amqp.ReceiverOptions{Credit: -1}))
 		var got error
 		w := &amqpjms.Workers{Handlers: 1, Held: 1, Failed: func(_ amqpjms.View, err error) amqpjms.Outcome { got = err; return amqpjms.Rejected }}
-		err := w.Run(g.within(time.Second), receiver, func(context.Context, amqpjms.View) (amqpjms.Outcome, error) { return 0, own })
-		require.ErrorIs(t, err, context.DeadlineExceeded)
+		g.runWorkers(w, func() error { return own })
 		require.True(t, got == own, "Failed got %T", got)
 		require.Equal(t, 1, g.frames("disposition", "nil pointer"))
 	})
@@ -150,20 +146,22 @@ func TestBadResultFailsConnectionAttempt(t *testing.T) {
 		}
 	}
 	rows := map[string]row{"DialContext returns nil, nil": {dialReturning(nil), "neither a connection nor an error"}}
-	for name, err := range nilPointerErrors() {
+	errs := nilPointerErrors()
+	errs["go-amqp's"] = (*amqp.Error)(nil) // its methods work, but it has no fields to read
+	for name, err := range errs {
 		errIf := func(fails *atomic.Bool) error {
 			if fails.Load() {
 				return err
 			}
 			return nil
 		}
-		rows["DialContext, "+name] = row{dialReturning(err), "nil pointer"}
+		rows["DialContext, "+name] = row{dialReturning(err), "nil"}
 		rows["Credentials, "+name] = row{func(g *rig, fails *atomic.Bool) {
 			g.options.Credentials = func(context.Context) (string, string, error) { return "user", rigPassword, errIf(fails) }
-		}, "nil pointer"}
+		}, "nil"}
 		rows["VerifyConnection, "+name] = row{func(g *rig, fails *atomic.Bool) {
 			g.options.Conn.TLSConfig.VerifyConnection = func(tls.ConnectionState) error { return errIf(fails) }
-		}, "nil pointer"}
+		}, "nil"}
 	}
 	withRigs(t, rows, func(t *testing.T, g *rig, row row) {
 		const url = "amqps://user:" + rigPassword + "@127.0.0.1"
