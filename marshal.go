@@ -344,8 +344,8 @@ func (k GroupKey) MarshalJSON() ([]byte, error) {
 const maxLogged = 256
 
 // LogValue returns the kind and the JMS header fields of the message for log/slog, and never its
-// body, properties or annotations. It omits absent fields, shows unreadable ones as "(unreadable)",
-// and truncates text after 256 bytes.
+// body, properties or annotations. It omits JMSDeliveryTime and absent fields, shows unreadable ones as
+// "(unreadable)", and truncates text after 256 bytes.
 func (v View) LogValue() slog.Value {
 	var attrs []slog.Attr
 	text := func(key, s string, err error) {

@@ -58,7 +58,8 @@ func (s Selector) String() string {
 // selector names, each at most once, and never the body. It returns false if it cannot read one that
 // it needs; [Selector.Evaluate] returns the error. For an encoded message it allocates nothing, and
 // from the third evaluation on the same View it finds values that earlier ones needed without reading
-// them again. The exception is JMS_AMQP_TYPED_ENCODING, which needs the type of the body.
+// them again. There are two exceptions. JMS_AMQP_TYPED_ENCODING needs the type of the body, and Matches copies
+// the text of an application property named JMS_AMQP_CONTENT_TYPE, JMS_AMQP_CONTENT_ENCODING or AMQ_SCHEDULED_DELAY.
 //
 // The result is always the same for the same bytes, as [Groups.Open] requires. Only
 // JMSXDeliveryCount changes while a message is in a queue: see there.
