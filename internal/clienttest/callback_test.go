@@ -382,6 +382,7 @@ func TestPanicInDialContextDoesNotPreventFailover(t *testing.T) {
 		g.dial()
 		g.crash()
 		time.Sleep(time.Minute)
+		g.logged("panic: runtime error")
 		if failover == nil {
 			require.ErrorContains(t, g.Status().Err, "not connected: connect to 127.0.0.1:5672: panic: runtime error")
 		} else {
