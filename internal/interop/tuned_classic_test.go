@@ -29,14 +29,9 @@ func TestTunedClassic(t *testing.T) {
 	t.Parallel()
 	c := tunedClassic(t)
 	t.Run("a reordered outbox is logged", func(t *testing.T) {
-		for try := range 5 { // Classic reorders nearly every time
-			relay := c.service(t)
-			if c.relayReorders(t, relay, c.queue(t, fmt.Sprint("outbox", try))) {
-				require.True(t, relay.log.contains(reorderWarning), "the log has the warning")
-				return
-			}
-		}
-		t.Fatal("Classic has kept the order")
+		relay := c.service(t)
+		require.True(t, c.relayReorders(t, relay, c.queue(t, "outbox")), "Classic has kept the order")
+		require.True(t, relay.log.contains(reorderWarning), "the log lacks the warning")
 	})
 	t.Run("without the limit, an outbox keeps its order", func(t *testing.T) {
 		relay := c.service(t)
@@ -76,23 +71,29 @@ func TestTunedClassic(t *testing.T) {
 
 // relayReorders sends 40 MB of grouped rows as an outbox relay does, in batches, to a slow consumer. It requires that
 // every row arrives, and reports whether any group was out of order.
+//
+// A queue exceeds its memoryLimit only when it reads a backlog from disk. The first batch is therefore sent before the
+// consumer starts: on a slow disk, the relay would never get ahead of it. The second batch is larger than the 1,000
+// messages that can be in flight, so that new ones arrive while others wait for room.
 func (c *client) relayReorders(t *testing.T, relay service, q node) bool {
-	const rows, batch, groups = 2000, 1000, 10
-	l := newGroupLog(func(string, int32) bool {
-		time.Sleep(20 * time.Millisecond) // slow but steady, so that room appears while some sends wait and others arrive
-		return false
-	})
-	l.replica(t, c.service(t), q, amqpjms.ConsumeOptions{})
+	const rows, backlog, groups = 2000, 500, 10
 	body := amqpjms.NewText(strings.Repeat("x", 20_000)).Body
 	outbox := make([]*amqpjms.Message, rows)
 	for i := range outbox {
 		outbox[i] = inGroup(fmt.Sprint(i%groups), int32(i/groups+1))
 		outbox[i].Body = body
 	}
-	for ms := range slices.Chunk(outbox, batch) {
-		_, err := relay.SendAll(limitedTo(t, 12*patience), q.producer(), ms)
+	send := func(batch []*amqpjms.Message) {
+		_, err := relay.SendAll(limitedTo(t, 12*patience), q.producer(), batch)
 		require.NoError(t, err)
 	}
+	l := newGroupLog(func(string, int32) bool {
+		time.Sleep(20 * time.Millisecond)
+		return false
+	})
+	send(outbox[:backlog])
+	l.replica(t, c.service(t), q, amqpjms.ConsumeOptions{})
+	send(outbox[backlog:])
 	return l.reordered(t, rows) > 0
 }
 
