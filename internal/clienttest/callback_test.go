@@ -390,3 +390,59 @@ func TestPanicInDialContextDoesNotPreventFailover(t *testing.T) {
 		}
 	})
 }
+
+// A reconnect drops an attempt's error if a later attempt replaces it, or if the Client is closed.
+func TestReconnectLogsCallbackWhoseErrorItDrops(t *testing.T) {
+	inOneLogin := func(url string) func(*rig, func()) {
+		return func(g *rig, mistake func()) {
+			var fails, refuses atomic.Bool
+			dial := g.options.DialContext
+			g.options.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+				if refuses.CompareAndSwap(true, false) {
+					return nil, errors.New("refused")
+				}
+				return dial(ctx, network, address)
+			}
+			g.options.Conn.SASLType = func(c *amqp.Conn) error {
+				if fails.CompareAndSwap(true, false) {
+					refuses.Store(true)
+					mistake()
+				}
+				return amqp.SASLTypePlain("user", rigPassword)(c)
+			}
+			g.dialed(url)
+			fails.Store(true)
+			g.broker.Cut()
+			time.Sleep(time.Minute)
+			require.NoError(g.t, g.Status().Err)
+		}
+	}
+	rows := map[string]func(g *rig, mistake func()){
+		"a later address answers":           inOneLogin("amqp://127.0.0.1,amqp://127.0.0.1:2,amqp://127.0.0.1:3"),
+		"a virtual host's other form fails": inOneLogin("amqp://127.0.0.1/orders"),
+		"the Client is closed": func(g *rig, mistake func()) {
+			var down atomic.Bool
+			dial := g.options.DialContext
+			g.options.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+				if down.Load() {
+					<-ctx.Done()
+					mistake()
+				}
+				return dial(ctx, network, address)
+			}
+			g.dial()
+			down.Store(true)
+			g.broker.Cut()
+			time.Sleep(time.Second)
+			require.NoError(g.t, g.Close(g.within(time.Minute)))
+		},
+	}
+	for want, mistake := range map[string]func(){mistakeText: func() { panic(mistakeText) }, "did not return": runtime.Goexit} {
+		t.Run(want, func(t *testing.T) {
+			withRigs(t, rows, func(t *testing.T, g *rig, reconnect func(*rig, func())) {
+				reconnect(g, mistake)
+				require.Contains(t, g.logs.String(), want)
+			})
+		})
+	}
+}
