@@ -72,9 +72,9 @@ func TestTunedClassic(t *testing.T) {
 // relayReorders sends 40 MB of grouped rows as an outbox relay does, in batches, to a slow consumer. It requires that
 // every row arrives, and reports whether any group was out of order.
 //
-// A queue exceeds its memoryLimit only when it reads a backlog from disk. The first batch is therefore sent before the
-// consumer starts: on a slow disk, the relay would never get ahead of it. The second batch is larger than the 1,000
-// messages that can be in flight, so that new ones arrive while others wait for room.
+// These rows fill the queue's memory only when Classic reads a backlog from disk. The first batch creates that backlog
+// before the consumer starts, because on a slow disk the relay cannot outrun the consumer. The second batch exceeds the
+// 1,000 messages that SendAll keeps in flight, so new rows arrive while others wait for room.
 func (c *client) relayReorders(t *testing.T, relay service, q node) bool {
 	const rows, backlog, groups = 2000, 500, 10
 	body := amqpjms.NewText(strings.Repeat("x", 20_000)).Body
@@ -88,7 +88,7 @@ func (c *client) relayReorders(t *testing.T, relay service, q node) bool {
 		require.NoError(t, err)
 	}
 	l := newGroupLog(func(string, int32) bool {
-		time.Sleep(20 * time.Millisecond)
+		time.Sleep(20 * time.Millisecond) // so that the queue is still full when the second batch arrives
 		return false
 	})
 	send(outbox[:backlog])
