@@ -441,7 +441,7 @@ func TestReconnectLogsCallbackWhoseErrorItDrops(t *testing.T) {
 		t.Run(want, func(t *testing.T) {
 			withRigs(t, rows, func(t *testing.T, g *rig, reconnect func(*rig, func())) {
 				reconnect(g, mistake)
-				require.Contains(t, g.logs.String(), want)
+				require.Regexp(t, "address=127.0.0.1:5672 .*"+want, g.logs.String())
 			})
 		})
 	}
