@@ -8,7 +8,7 @@ SEEDS  ?= 20000
 FIRST  ?= 1
 
 # The releases that make compare runs: 83d826b and each later one.
-RELEASES ?= 83d826b ee7da71 ee72c4b 49eb290 1826dde 1047622 9e01c2c 8ab34c4 94e577f
+RELEASES ?= 83d826b ee7da71 ee72c4b 49eb290 1826dde 1047622 9e01c2c 8ab34c4 94e577f 452adf5
 
 # -race needs a supported platform, cgo and a C compiler.
 race = $(shell $(GO) list -race unsafe >/dev/null 2>&1 && set -- $$($(GO) env CC) && command -v "$$1" >/dev/null && echo -race)
