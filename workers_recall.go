@@ -18,7 +18,7 @@ type recallWatch struct {
 }
 
 const (
-	recallRemedy = "give failing messages up sooner (ConsumeOptions.Attempts, with DeadLetter), or raise the queue's consumer-timeout"
+	recallRemedy = "lift that timeout as docs/rabbitmq.md shows; ConsumeOptions.Attempts would also give up on good messages in an outage"
 	errRecalled  = reason("stalled: a message keeps failing past the queue's consumer timeout, and the broker sends no more until the Client is done with that message: " + recallRemedy)
 )
 
@@ -29,7 +29,7 @@ func (c *recallWatch) attempted(ctx context.Context, w *work) {
 	}
 	c.warned.Do(func() {
 		c.run.log(w).WarnContext(ctx, "amqpjms: a message was held past the queue's consumer timeout, so the broker will deliver it again, "+
-			"and sends this consumer no more until the Client is done with that message: keep handlers short, "+recallRemedy)
+			"and sends this consumer no more until the Client is done with that message: keep handlers short, or "+recallRemedy)
 	})
 }
 

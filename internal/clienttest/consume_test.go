@@ -54,7 +54,8 @@ func TestClientConsumeLogsStall(t *testing.T) {
 		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Held: 2}, failFor("a/1", io.EOF))
 		time.Sleep(30 * time.Second)
 		require.Len(t, g.stored("q"), 1)
-		require.Equal(t, 1, strings.Count(g.logs.String(), "ConsumeOptions.Attempts"))
+		require.Equal(t, 1, strings.Count(g.logs.String(), "consumer stalled"))
+		require.NotContains(t, g.logs.String(), "ConsumeOptions", "no option is safe in an outage")
 	})
 }
 

@@ -1,0 +1,222 @@
+package clienttest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/stretchr/testify/require"
+)
+
+// heldByDefault is the limit of the default window.
+const heldByDefault = 256
+
+// publishGroups stores the messages "0/" to "N-1/" in "q", each in its own group.
+func (g *rig) publishGroups(n int) {
+	for i := range n {
+		g.publish("q", fmt.Sprint(i, "/"))
+	}
+}
+
+// loggedIn waits for d, and returns what was logged meanwhile.
+func (g *rig) loggedIn(d time.Duration) string {
+	before := g.logs.String()
+	time.Sleep(d)
+	return strings.TrimPrefix(g.logs.String(), before)
+}
+
+// A failingConsumer consumes "q" for an hour, with a handler that returns the result of fail.
+type failingConsumer func(g *rig, fail func(amqpjms.View) error)
+
+func withMissingDeadLetters() *amqpjms.ConsumeOptions {
+	return &amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named("missing")}
+}
+
+func (g *rig) dialWithoutDeadLetterQueue() {
+	g.answer("missing", amqptest.Answer{Refuse: "amqp:not-found"})
+	g.dial()
+}
+
+func failInConsume(g *rig, fail func(amqpjms.View) error) {
+	g.consume(fromQueue("q"), withMissingDeadLetters(), func(_ context.Context, v amqpjms.View) error { return fail(v) })
+}
+
+func failInConsumeTx(g *rig, fail func(amqpjms.View) error) {
+	g.consumeTx(*withMissingDeadLetters(), func(_ context.Context, _ *amqpjms.Tx, v amqpjms.View) error { return fail(v) })
+}
+
+func failInPairs(g *rig, fail func(amqpjms.View) error) {
+	inBackground(func() error {
+		return g.ConsumeBatches(g.within(time.Hour), fromQueue("q"), &amqpjms.ConsumeOptions{Batch: 2}, func(_ context.Context, batch []amqpjms.View) error {
+			return fail(batch[0])
+		})
+	})
+}
+
+func failInWorkers(g *rig, fail func(amqpjms.View) error) {
+	ctx := g.within(time.Hour)
+	conn := must(amqp.NewConn(ctx, g.broker.Dial(), &amqp.ConnOptions{SASLType: amqp.SASLTypePlain("user", rigPassword), IdleTimeout: -1}))
+	w := amqpjms.Workers{Consumer: fromQueue("q"), Handlers: 1, Held: heldByDefault, Retries: math.MaxInt, Logger: g.options.Logger}
+	open := must(w.Consumer.Open(ctx, conn, 1, -1))
+	ended := inBackground(func() error {
+		defer conn.Close()
+		return w.Run(ctx, open.Receiver, func(_ context.Context, v amqpjms.View) (amqpjms.Outcome, error) { return 0, fail(v) })
+	})
+	g.t.Cleanup(func() { <-ended })
+}
+
+func TestOutageLogsFewLines(t *testing.T) {
+	down := func(amqpjms.View) error { return errors.New("database down") }
+	panics := func(amqpjms.View) error { panic("no database") }
+	givesUp := func(amqpjms.View) error { return amqpjms.Permanent(errors.New("bad data")) }
+	mixed := func(v amqpjms.View) error {
+		time.Sleep(37 * time.Millisecond) // spreads the failures evenly
+		text := textIn(v)
+		return []func(amqpjms.View) error{down, panics, givesUp}[text[len(text)-2]%3](v)
+	}
+	rare := func(v amqpjms.View) error {
+		switch textIn(v) {
+		case "200/":
+			return panics(v)
+		case "201/":
+			return givesUp(v)
+		case "0/", "255/":
+			return errors.New("poison")
+		}
+		return down(v)
+	}
+	all := []string{"database down", "no database", "cannot move"}
+	const full, some = heldByDefault, 40 // stacks and refused attaches make a test slow
+	type row struct {
+		consumer         failingConsumer
+		fail             func(amqpjms.View) error
+		causes           []string
+		messages, groups int // how many fail, and how many the log must name
+	}
+	withRigs(t, map[string]row{
+		"errors":                            {failInConsume, down, all[:1], full, full},
+		"panics":                            {failInConsume, panics, all[1:2], some, some},
+		"panics in Workers":                 {failInWorkers, panics, all[1:2], some, some},
+		"batches":                           {failInPairs, down, all[:1], full, full / 2}, // a line names the batch's first group
+		"ConsumeTx":                         {failInConsumeTx, down, all[:1], full, full},
+		"no dead-letter queue":              {failInConsume, givesUp, all[2:], some, some},
+		"no dead-letter queue in ConsumeTx": {failInConsumeTx, givesUp, all[2:], full, full},
+		"all kinds at once":                 {failInConsume, mixed, all, full, full},
+		"rare kinds among errors":           {failInConsume, rare, all, full, full},
+	}, func(t *testing.T, g *rig, r row) {
+		g.dialWithoutDeadLetterQueue()
+		g.publishGroups(r.messages)
+		r.consumer(g, r.fail)
+		time.Sleep(2 * time.Minute)
+		var logged string
+		for minute := range 10 {
+			lines := g.loggedIn(time.Minute)
+			for _, cause := range r.causes {
+				require.True(t, strings.Contains(lines, cause), "no %q in minute %d", cause, minute+3)
+			}
+			logged += lines
+		}
+		require.LessOrEqual(t, strings.Count(logged, "\n"), 1200)
+		groups := map[string]bool{}
+		for _, group := range regexp.MustCompile(` group=\S+`).FindAllString(logged, -1) {
+			groups[group] = true
+		}
+		require.GreaterOrEqual(t, len(groups), r.groups)
+	})
+}
+
+func TestOutageLogsFirstFailuresAndTheRestAtDebugLevel(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.options.Logger = slog.New(slog.NewTextHandler(&g.logs, &slog.HandlerOptions{Level: slog.LevelDebug}))
+		g.dial()
+		g.publishGroups(300)
+		failInConsume(g, func(amqpjms.View) error { return errors.New("database down") })
+		time.Sleep(time.Minute)
+		logged := g.logs.String()
+		require.Equal(t, 4*heldByDefault, len(regexp.MustCompile(`level=WARN .* attempt=[1-4] `).FindAllString(logged, -1)))
+		require.EqualValues(t, g.Status().Consumers[0].Retried, strings.Count(logged, "handler failed, will retry"))
+		require.Greater(t, strings.Count(logged, "level=DEBUG"), 4*heldByDefault)
+	})
+}
+
+func TestLonePoisonMessageLogsEveryFailure(t *testing.T) {
+	withRigs(t, map[string]failingConsumer{
+		"Consume": failInConsume, "ConsumeTx": failInConsumeTx, "ConsumeBatches": failInPairs, "Workers": failInWorkers,
+	}, func(t *testing.T, g *rig, consumer failingConsumer) {
+		g.dial()
+		g.publish("q", "poison")
+		var calls atomic.Int32
+		consumer(g, func(amqpjms.View) error {
+			calls.Add(1)
+			panic("unexpected order")
+		})
+		time.Sleep(20 * time.Minute)
+		synctest.Wait()
+		require.Greater(t, calls.Load(), int32(120))
+		require.EqualValues(t, calls.Load(), strings.Count(g.logs.String(), "unexpected order"))
+	})
+}
+
+func TestLonePoisonMessageLogsEveryFailureOfItsBatch(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publishGroups(100)
+		failures := 0
+		require.NoError(t, <-g.consumeBatches(amqpjms.ConsumeOptions{Attempts: 10, Held: 100, Limit: 100}, func(texts []string) error {
+			if texts[0] != "0/" {
+				return nil
+			}
+			failures++
+			return errors.New("unexpected order")
+		}))
+		require.Greater(t, failures, 50)
+		require.Equal(t, failures, strings.Count(g.logs.String(), "unexpected order"))
+	})
+}
+
+// The messages fail for a minute first, so the log has no room for further retries.
+func TestOutageLogsTheFateOfEachMessage(t *testing.T) {
+	const messages = 100
+	permanent := amqpjms.Permanent(errors.New("bad data"))
+	type row struct {
+		consumer failingConsumer
+		err      error
+		line     string
+		repeats  bool
+	}
+	withRigs(t, map[string]row{
+		"handed back":           {failInConsume, amqpjms.ErrRedeliver, `WARN msg="amqpjms: message handed back`, true},
+		"rejected":              {failInPairs, permanent, `ERROR msg="amqpjms: message given up and rejected`, false},
+		"not dead-lettered":     {failInConsume, permanent, `ERROR msg="amqpjms: cannot move`, true},
+		"given up in ConsumeTx": {failInConsumeTx, permanent, `ERROR msg="amqpjms: message given up`, false},
+	}, func(t *testing.T, g *rig, r row) {
+		g.dialWithoutDeadLetterQueue()
+		g.publishGroups(messages)
+		start := time.Now()
+		r.consumer(g, func(amqpjms.View) error {
+			if time.Since(start) < time.Minute {
+				return errors.New("database down")
+			}
+			return r.err
+		})
+		logged := g.loggedIn(75 * time.Second)
+		lines := map[string]int{}
+		for _, match := range regexp.MustCompile(r.line+`.* group=(\S+)`).FindAllStringSubmatch(logged, -1) {
+			lines[match[1]]++
+			require.True(t, r.repeats || lines[match[1]] == 1, "a second line: %s", match[0])
+		}
+		require.Len(t, lines, messages)
+		require.False(t, strings.Contains(logged, "moves it") || strings.Contains(logged, "moved to"), "nothing has moved")
+	})
+}

@@ -1,0 +1,48 @@
+package amqpjms
+
+import (
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/amqpjms/amqpjms/internal/throttle"
+)
+
+// retryLogs keeps an outage, in which every held message fails again and again, from flooding the log. Each kind of
+// failure has its own quota, so that a common kind cannot hide a rare one.
+type retryLogs struct{ errors, panics, deadLetters retryQuota }
+
+// of returns the quota for the error of a handler or a commit.
+func (l *retryLogs) of(err error) *retryQuota {
+	if errors.Is(err, errPanic) {
+		return &l.panics
+	}
+	return &l.errors
+}
+
+// A retryQuota allows eight lines in half a minute. With the default backoff, a poison message needs fewer, so all of
+// its failures are logged, and it cannot hide the failures of other messages.
+type retryQuota [8]throttle.Interval
+
+func (q *retryQuota) allow() bool {
+	for i := range q {
+		if q[i].Allow(30 * time.Second) {
+			return true
+		}
+	}
+	return false
+}
+
+// level returns the level for a failure that will be retried: usual, or Debug for most repeats. Regardless of the
+// quota, a message's first four failures are logged, and a stuck group is named again within ten minutes.
+func (q *retryQuota) level(usual slog.Level, part []*work, earlierFailures int) slog.Level {
+	w := part[0]
+	reminds := time.Since(w.logged) >= 9*time.Minute && slices.ContainsFunc(part, (*work).hasGroup)
+	due := earlierFailures < 4 || reminds || q.allow()
+	if !due {
+		return slog.LevelDebug
+	}
+	w.logged = time.Now()
+	return usual
+}
