@@ -42,14 +42,11 @@ func buildDatabaseExamples(t *testing.T, driver sqlDriver) databaseExamples {
 		var shown strings.Builder
 		require.NoError(t, format.Node(&shown, files, example.Play))
 		source := strings.NewReplacer(`"events"`, `os.Getenv("QUEUE")`, `"sales"`, `os.Getenv("QUEUE")`, `"sales.dead"`, `os.Getenv("DEAD")`).Replace(shown.String())
-		for old, changed := range map[string]string{
+		source = replacedIn(t, source, map[string]string{
 			`"database/sql"`:            `"database/sql"; _ "` + driver.path + `"`,
 			`"postgres", "dbname=shop"`: `"` + driver.name + `", os.Getenv("DATABASE")`,
 			`"amqp://127.0.0.1"`:        `os.Getenv("BROKER")`,
-		} {
-			require.Contains(t, source, old, "the example must use only the test's servers")
-			source = strings.ReplaceAll(source, old, changed)
-		}
+		})
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "main.go"), []byte(source), 0o600))
 		runGo("build", "-o", example.Name, "main.go")
 
@@ -58,4 +55,13 @@ func buildDatabaseExamples(t *testing.T, driver sqlDriver) databaseExamples {
 		built.tables += "CREATE TABLE" + table
 	}
 	return built
+}
+
+// replacedIn returns the source of an example with changes, each of which must apply.
+func replacedIn(t *testing.T, source string, changes map[string]string) string {
+	for old, changed := range changes {
+		require.Contains(t, source, old, "the example must use only the test's servers")
+		source = strings.ReplaceAll(source, old, changed)
+	}
+	return source
 }
