@@ -55,6 +55,7 @@ func TestClientConsumeLogsStall(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		require.Len(t, g.stored("q"), 1)
 		require.Equal(t, 1, strings.Count(g.logs.String(), "consumer stalled"))
+		require.Contains(t, g.logs.String(), "held=2 handled=0 retried=1")
 		require.NotContains(t, g.logs.String(), "ConsumeOptions", "no option is safe in an outage")
 	})
 }
