@@ -212,7 +212,7 @@ func (s *station) predict(message []byte, delayed bool) prediction {
 		{"stored as non-persistent|selectors find no", misread, treatedWell},
 	} {
 		for _, p := range problems {
-			if p.Who != s.broker.product || strings.Contains(p.What, atStream) && !s.stream {
+			if p.Who != s.broker.product || strings.Contains(p.What, atStream) && !s.stream || strings.Contains(p.What, byLastValueQueue) {
 				continue
 			}
 			version := versionLimit.FindStringSubmatch(p.What)
@@ -235,6 +235,9 @@ func (s *station) predict(message []byte, delayed bool) prediction {
 
 // atStream marks a problem that only a stream has.
 const atStream = "(at a stream)"
+
+// byLastValueQueue marks a problem that the census's queues do not have. See checkLastValueKeys.
+const byLastValueQueue = "by a last-value queue"
 
 var versionLimit = regexp.MustCompile(`\((from|before|in) (4\.\d)\)`)
 

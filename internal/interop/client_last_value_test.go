@@ -1,6 +1,6 @@
 //go:build interop
 
-// This file shuts down consumers of Artemis's last-value queues, which can delete a value that a consumer releases.
+// This file tests Artemis's last-value queues, which can lose a value if a consumer releases it or its key is not a string.
 
 package interop
 
@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -56,7 +57,35 @@ func TestClientKeepsLastValuesAtShutdown(t *testing.T) {
 	}
 }
 
-func lastValue(key, text string) *amqpjms.Message {
+// checkLastValueKeys requires that the Client warns about exactly those keys that make a last-value queue lose the message.
+func (c *client) checkLastValueKeys(t *testing.T) {
+	for _, test := range []struct {
+		name string
+		key  any
+		lost bool
+	}{
+		{"string", "42", false},
+		{"null", nil, false},
+		{"long", int64(42), true},
+		{"boolean", true, true},
+		{"symbol", amqp.Symbol("42"), true},
+		{"binary", []byte("42"), true},
+		{"uuid", amqp.UUID{42}, true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			s := c.service(t)
+			arrives := func(q node) bool {
+				s.send(t, q.producer(), lastValue(amqpjms.ValueOf("_AMQ_LVQ_NAME", test.key), "value"))
+				return slices.Contains(s.takeTexts(t, q), "value")
+			}
+			assert.Equal(t, !test.lost, arrives(c.queue(t, "last."+test.name)), "arrives in a last-value queue")
+			assert.True(t, arrives(c.queue(t, "ordinary."+test.name)), "arrives in an ordinary queue")
+			assert.Equal(t, test.lost, s.log.contains("_AMQ_LVQ_NAME"), "the Client warns")
+		})
+	}
+}
+
+func lastValue(key any, text string) *amqpjms.Message {
 	m := amqpjms.NewText(text)
 	m.Properties = []amqpjms.Entry{{Name: "_AMQ_LVQ_NAME", Value: key}}
 	return m

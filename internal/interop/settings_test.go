@@ -92,7 +92,8 @@ func TestSettingsForBacklogsAtClassic(t *testing.T) {
 // TestCutConsumersAtArtemis checks remotingThreads.
 func TestSettingsOfArtemis(t *testing.T) {
 	t.Parallel()
-	c := artemisWith(t, recommended(t, "artemis.md"), manualBlock(t, "artemis.md", "Many delayed messages"))
+	c := artemisWith(t, recommended(t, "artemis.md"), manualBlock(t, "artemis.md", "Many delayed messages"), lastValueQueues)
+	t.Run("last-value keys", c.checkLastValueKeys)
 	t.Run("delay", func(t *testing.T) { c.requireDelay(t, c.queue(t, "reminders")) })
 	t.Run("3000 groups", func(t *testing.T) { c.requireOrderAcrossReplicas(t, c.queue(t, "orders")) })
 	t.Run("backlog of one group", func(t *testing.T) { c.checkBacklogOfOneGroup(t, 260) })
