@@ -9,6 +9,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -20,7 +21,8 @@ import (
 
 func TestSettingsOfClassic(t *testing.T) {
 	t.Parallel()
-	c := classicWith(t, recommended(t, "classic.md"), `<!-- inside <policyEntries> --><policyEntry queue="large-pages" maxPageSize="4000"/>`)
+	c := classicWith(t, recommended(t, "classic.md"), `<!-- inside <policyEntries> --><policyEntry queue="large-pages" maxPageSize="4000"/>
+		<policyEntry queue="bare-entry"/><policyEntry queue="long-browse" maxBrowsePageSize="1000"/>`)
 	plain := installedActiveMQ().site(t)
 	t.Run("delay", func(t *testing.T) { c.requireDelay(t, c.queue(t, "delay")) })
 	t.Run("3000 groups", func(t *testing.T) { c.requireOrderAcrossReplicas(t, c.queue(t, "orders")) })
@@ -47,6 +49,18 @@ func TestSettingsOfClassic(t *testing.T) {
 		require.True(t, c.reordersModes(t, c.queue(t, "mixed"), amqpjms.Persistent, amqpjms.NonPersistent))
 		require.False(t, c.reordersModes(t, c.queue(t, "unmixed"), amqpjms.NonPersistent))
 	})
+	t.Run("a policyEntry limits browsers", func(t *testing.T) {
+		program := buildProgram(t, "../cmd/jmswire")
+		require.Contains(t, plain.browseBacklog(t, program, plain.node(t, "browse"), 500), ": 500 messages", "without an entry")
+		require.Regexp(t, ": 400 messages.*can end the list early", c.browseBacklog(t, program, c.queue(t, "browse"), 500), "with the block")
+		require.Contains(t, c.browseBacklog(t, program, c.queue(t, "long-browse"), 500), ": 500 messages", "with maxBrowsePageSize")
+	})
+	t.Run("maxProducersToAudit", func(t *testing.T) {
+		for name, producers := range map[string]string{"bare-entry": "64", "recommended-entry": "1024"} {
+			c.service(t).requireEmpty(t, c.queue(t, name))
+			c.server.process.waitFor(t, "AUDIT "+name+" "+producers, patience)
+		}
+	})
 	t.Run("tcpNoDelay", func(t *testing.T) { c.server.process.waitFor(t, "TCP_NODELAY true", patience) })
 	t.Run("maxFrameSize", func(t *testing.T) {
 		s, q := c.service(t), c.queue(t, "large")
@@ -63,6 +77,17 @@ func TestSettingsOfClassic(t *testing.T) {
 		}
 		c.server.process.waitFor(t, "Exceeded the maximum number of allowed client connections", patience)
 	})
+}
+
+// browseBacklog sends n messages, browses them with jmswire, and returns its summary.
+func (c *client) browseBacklog(t *testing.T, jmswire string, q node, n int) string {
+	t.Helper()
+	c.service(t).sendRound(t, q, "group", n, 1)
+	var summary strings.Builder
+	cmd := exec.CommandContext(t.Context(), jmswire, "browse", c.broker.urlAt("amqp", c.hostPort), q.destination.Name)
+	cmd.Stderr = &summary
+	require.NoError(t, cmd.Run(), "%s", &summary)
+	return summary.String()
 }
 
 // The broker has little memory for messages, so that two modest backlogs nearly fill it.

@@ -117,6 +117,19 @@ func TestBrowseEndsWhenTheBrokerHasNoMore(t *testing.T) {
 	require.Regexp(t, "the list may be incomplete|the link was lost", cut.String())
 }
 
+// Even an empty list can be incomplete.
+func TestBrowseWarnsThatClassicCanEndEarly(t *testing.T) {
+	for product, warns := range map[string]bool{"ActiveMQ": true, artemis: false} {
+		url := serve(t, &amqptest.Broker{Product: product})
+		for _, flag := range []string{"-json", "-idle=1ms", "-selector=a=1"} {
+			code, out, errs := jmswire("", "browse", flag, url, "q")
+			require.Equal(t, exitOK, code, errs)
+			assert.Equal(t, warns, strings.Contains(errs, "often at 400 messages"), "%s, %s: %s", product, flag, errs)
+			assert.Empty(t, out)
+		}
+	}
+}
+
 // A cutter drops a broker's connections when something is printed.
 type cutter struct{ *amqptest.Broker }
 

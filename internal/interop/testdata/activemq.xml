@@ -14,6 +14,7 @@
     </destinationPolicy>
     <plugins>
       <bean xmlns="http://www.springframework.org/schema/beans" class="interop.ConfiguredActiveMQ$PrintNoDelay"/>
+      <bean xmlns="http://www.springframework.org/schema/beans" class="interop.ConfiguredActiveMQ$PrintAudit"/>
     </plugins>
     <transportConnectors>
     </transportConnectors>

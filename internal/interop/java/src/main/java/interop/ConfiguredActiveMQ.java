@@ -7,6 +7,8 @@ import org.apache.activemq.broker.BrokerFactory;
 import org.apache.activemq.broker.BrokerPluginSupport;
 import org.apache.activemq.broker.ConnectionContext;
 import org.apache.activemq.broker.TransportConnection;
+import org.apache.activemq.broker.region.Destination;
+import org.apache.activemq.command.ActiveMQDestination;
 import org.apache.activemq.command.ConnectionInfo;
 import org.apache.activemq.transport.Transport;
 
@@ -22,6 +24,18 @@ public final class ConfiguredActiveMQ {
 
         UntilClosed.ready(port);
         System.exit(0);
+    }
+
+    /** Prints how many producers each queue remembers to detect duplicates. */
+    public static final class PrintAudit extends BrokerPluginSupport {
+        @Override
+        public Destination addDestination(ConnectionContext context, ActiveMQDestination name, boolean create) throws Exception {
+            Destination added = super.addDestination(context, name, create);
+            if (name.isQueue() && !name.isTemporary()) {
+                System.out.println("AUDIT " + name.getPhysicalName() + " " + added.getMaxProducersToAudit());
+            }
+            return added;
+        }
     }
 
     /** Prints whether each connection's socket has TCP_NODELAY, which a client could tell only by timing. */
