@@ -227,6 +227,33 @@ func TestSettingsOfRabbitMQ(t *testing.T) {
 			rabbitmqctl import_definitions ~/exchange.json`)
 		c.awaitListed(t, "list_exchanges name policy", "quorum-orders\t")
 	})
+	t.Run("another policy matches the queue", c.checkCompetingPolicy)
+}
+
+// checkCompetingPolicy runs RabbitMQ's block on a broker that has a catch-all policy, and then follows the manual's advice.
+func (c configured) checkCompetingPolicy(t *testing.T) {
+	const otherKeys = `"max-length": 100000`
+	c.server.shell(t, `rabbitmqctl set_policy catch-all '.*' '{`+otherKeys+`}'`)
+	defer c.server.shell(t, "rabbitmqctl clear_policy catch-all")
+	q, dead := c.declareAsRecommended(t, "orders", "quorum")
+	s := c.service(t)
+	c.awaitListed(t, "list_queues name policy", "orders\tcatch-all")
+	s.sendAndReject(t, q, "deleted")
+
+	_, policy, _ := strings.Cut(recommended(t, "rabbitmq.md"), "set_policy")
+	c.server.shell(t, "rabbitmqctl set_policy --priority 1"+strings.Replace(policy, "{", "{"+otherKeys+", ", 1))
+	c.awaitListed(t, "list_queues name policy", "orders\torders")
+	s.sendAndReject(t, q, "kept")
+	s.mailbox(t, dead.consumer()).expect(t, "kept")
+}
+
+// sendAndReject sends a message to an empty queue, and gives up on it without a DeadLetter.
+func (s service) sendAndReject(t *testing.T, q node, text string) {
+	t.Helper()
+	s.sendTexts(t, q, text)
+	s.start(t, q.consumer(), amqpjms.ConsumeOptions{}, func(context.Context, amqpjms.View) error {
+		return amqpjms.Permanent(errors.New("invalid"))
+	}).expect(t, text).stop()
 }
 
 func TestOldRabbitMQSettings(t *testing.T) { checkRabbitMQSettings(t, rabbitMQ3()) }
@@ -237,10 +264,7 @@ func checkRabbitMQSettings(t *testing.T, b broker) configured {
 		q, dead := c.declareAsRecommended(t, queueType+"-orders", queueType)
 		t.Run(queueType+", rejected", func(t *testing.T) {
 			s := c.service(t)
-			s.sendTexts(t, q, "poison")
-			s.start(t, q.consumer(), amqpjms.ConsumeOptions{}, func(context.Context, amqpjms.View) error {
-				return amqpjms.Permanent(errors.New("invalid"))
-			})
+			s.sendAndReject(t, q, "poison")
 			s.mailbox(t, dead.consumer()).expect(t, "poison")
 		})
 		t.Run(queueType+", reconnect", func(t *testing.T) { c.checkOrderAfterReconnect(t, q, true) })
