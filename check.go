@@ -401,7 +401,7 @@ func (c *checker) delays() {
 			// live: delivery delay by AMQ_SCHEDULED_DELAY: Go to Go
 			c.each(in, "treated as a delay and removed", func(p *Peer) bool { return p.Product == productActiveMQ && p.Delay != DelayProperty })
 		}
-		if form == DelayAbsolute || form == DelayEnqueueTime {
+		if !delayForms[form].relative {
 			c.unit(in, n)
 		}
 	}

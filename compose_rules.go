@@ -209,7 +209,7 @@ func (s *Stamp) checkScheduled() error {
 
 // delayAnnotations returns all delay annotations: this one, and the others with nil, which removes
 // them.
-func delayAnnotations(delay numberEntry) (entries [3]Entry) {
+func delayAnnotations(delay numberEntry) (entries [len(delayOrder) - 1]Entry) {
 	for i := range entries { // the property is last in delayOrder
 		entries[i].Name = delayForms[delayOrder[i]].name
 		if entries[i].Name == delay.name {

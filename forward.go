@@ -73,7 +73,7 @@ func (f *Forwarder) inNextForm(request DelayRequest, now time.Time) (DelayReques
 
 // forwardedForm returns the absolute form of delay to use for a peer whose Delay is own.
 func forwardedForm(own DelayForm) DelayForm {
-	if own == DelayEnqueueTime {
+	if own.written() && !delayForms[own].relative {
 		return own
 	}
 	return DelayAbsolute

@@ -59,7 +59,7 @@ type pending struct {
 	delays delays
 	expiry number
 	kinds  [roleDelay]DestinationKind
-	seen   [roleDelay + annotationRole(DelayNone)]bool // by annotationRole
+	seen   [roleDelay + annotationRole(len(delayForms))]bool // by annotationRole
 }
 
 // take collects the parts of a decoded message. Entries are sorted by name.
