@@ -42,6 +42,8 @@ func TestTunedClassic(t *testing.T) {
 		s, queue, topic := c.service(t), c.queue(t, "unlimited.healthy"), c.topic(t, "unlimited.healthy")
 		s.mailbox(t, queue.consumer())
 		s.mailbox(t, topic.consumer())
+		// The first delay tests the scheduler, which could time out behind the other sends.
+		s.send(t, amqpjms.Producer{Destination: queue.destination, DeliveryDelay: time.Second}, amqpjms.NewText("healthy"))
 		ms := slices.Repeat([]*amqpjms.Message{amqpjms.NewText("healthy")}, 300)
 		var senders sync.WaitGroup
 		for _, to := range []node{queue, topic} {
