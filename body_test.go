@@ -565,7 +565,7 @@ func TestMakeBodies(t *testing.T) {
 		{"object", func() (Body, error) { return ObjectBody(many) }, `object of type int: not an AMQP type`},
 		{"object", func() (Body, error) { return ObjectBody(anyKeys) }, `object of type int: not an AMQP type`},
 		{"object", func() (Body, error) { return ObjectBody([]map[any]any{{"a": 1}}) }, `object of type int: not an AMQP type`},
-		{"object", func() (Body, error) { return ObjectBody([]any{uuid.UUID{1}}) }, `object of type uuid.UUID: not an AMQP type`},
+		{"object", func() (Body, error) { return ObjectBody([]any{uuid.UUID{1}}) }, `object of type uuid.UUID: not an AMQP type: convert it to an amqp.UUID`},
 		{"object", func() (Body, error) { return ObjectBody(struct{}{}) }, `object of type struct {}: not an AMQP type`},
 		{"object", func() (Body, error) { return ObjectBody(deep) }, `object of type []interface {}: nested too deep`},
 	} {

@@ -254,7 +254,7 @@ func appendRare(b []byte, what string, v any, depth int) ([]byte, error) {
 	if descriptor, value, ok := goamqp.Described(v); ok {
 		return appendDescribed(b, what, Described{descriptor, value}, depth)
 	}
-	return b, &ValueError{What: what, Value: amqpTypeName(v), Err: goamqp.ErrNoType}
+	return b, &ValueError{What: what, Value: amqpTypeName(v), Err: adviseAMQPType(v, goamqp.ErrNoType)}
 }
 
 // appendArray appends an array whose elements have a fixed size.

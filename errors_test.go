@@ -12,7 +12,6 @@ import (
 
 func TestReasonsOfLinksAndReplies(t *testing.T) {
 	queue, topic := Destination{Kind: Queue, Name: "q"}, Destination{Kind: Topic, Name: "t"}
-	errOf := func(_ any, err error) error { return err }
 	binary, err := IDFrom([]byte{1})
 	require.NoError(t, err)
 	for _, row := range []struct {

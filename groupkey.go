@@ -47,7 +47,7 @@ func GroupKeyFrom(v any) (GroupKey, error) {
 	var err error
 	switch {
 	case !ok:
-		err = &ValueError{What: "group", Value: fmt.Sprintf("of type %T", v), Err: errNoGroup}
+		err = &ValueError{What: "group", Value: fmt.Sprintf("of type %T", v), Err: adviseAMQPType(v, errNoGroup)}
 	case s.typ == wire.String:
 		k.text, err = s.text, checkText("group", s.text)
 	case s.typ == wire.Symbol:
@@ -267,7 +267,7 @@ func textArgument(args map[string]any, name string) (text string, ok bool, err e
 		return "", false, nil
 	}
 	if text, ok = v.(string); !ok {
-		return "", false, &ValueError{What: name, Value: argumentText(v), Err: errNotString}
+		return "", false, &ValueError{What: name, Value: argumentText(v), Err: adviseJMSType(v, errNotString)}
 	}
 	if text == "" {
 		return "", false, &ValueError{What: name, Value: quote(text), Err: errEmpty}

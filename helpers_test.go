@@ -132,6 +132,9 @@ func unmarshal(wire []byte) (m *amqp.Message, err error) {
 	return m, nil
 }
 
+// errOf returns only the error of a call.
+func errOf[T any](_ T, err error) error { return err }
+
 func delaying(form DelayForm) Peer { return Peer{Delay: form} }
 
 func forms() []DelayForm {

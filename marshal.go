@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math"
@@ -396,6 +397,7 @@ func (v View) LogValue() slog.Value {
 //
 // A time becomes milliseconds since 1970, and a uuid a string. Artemis, Classic and Broker-J do not match these
 // literals against a property of AMQP type timestamp or uuid, so the sender must write a long or a string.
+// To select by JMSCorrelationID, whose form depends on the broker, use [Peer.ReplySelector].
 func SelectorLiteral(value any) (string, error) {
 	const what = "selector literal"
 	v := ValueOf(what, value)
@@ -427,7 +429,7 @@ func SelectorLiteral(value any) (string, error) {
 			number += ".0"
 		}
 	default:
-		return "", invalid(what, v.typeName(), "want a string, bool, number, uuid or time")
+		return "", &ValueError{What: what, Value: v.typeName(), Err: adviseJMSType(value, errors.New("want a string, bool, number, uuid or time"))}
 	}
 	if number[0] == '-' { // after another minus, brokers would read a comment
 		number = "(" + number + ")"

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
-	"github.com/google/uuid"
 	"github.com/amqpjms/amqpjms/internal/bench"
 	"github.com/stretchr/testify/require"
 )
@@ -453,7 +452,7 @@ func TestArrays(t *testing.T) {
 		_, err = CheckMessage(&m, Peer{})
 		require.Error(t, err)
 	}
-	for _, v := range []any{uuid.UUID{}, struct{ a []int32 }{low}} {
+	for _, v := range []any{[16]byte{}, struct{ a []int32 }{low}} {
 		_, err := Producer{}.Prepare(&amqp.Message{Value: v}, sentAt())
 		wantValueError(t, err, fmt.Sprintf("amqpjms: amqp-value of type %T: not an AMQP type", v))
 	}

@@ -239,7 +239,7 @@ func (f *jmsField) set(to *fieldSettings, value any) error {
 	default:
 		s, ok := value.(string)
 		if !ok {
-			return wrong("not a string")
+			return wrong(adviseJMSType(value, errors.New("not a string")).Error())
 		}
 		check := checkText
 		if f.ascii {

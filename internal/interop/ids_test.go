@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/google/uuid"
 	"github.com/amqpjms/amqpjms"
 	"github.com/stretchr/testify/require"
 )
@@ -56,10 +57,10 @@ func idFeatures() []feature {
 // sends a second request with the reply's correlation-id.
 func goAsks(t *testing.T, s *site, kind string) (d diff) {
 	requests, replies := s.node(t, "requests"), s.node(t, "replies")
-	ask := func(id, correlation amqpjms.ID, pass bool) (view, received) {
+	ask := func(id amqpjms.ID, correlate func(*amqp.Message), pass bool) (view, received) {
 		m := text("a request from Go")
 		require.NoError(t, s.writer().SetReplyTo(m, replies.destination))
-		s.writer().SetCorrelationID(m, correlation)
+		correlate(m)
 		stamp, err := s.producer(requests).Stamp(time.Now(), id)
 		require.NoError(t, err)
 		require.NoError(t, stamp.Apply(m))
@@ -77,14 +78,19 @@ func goAsks(t *testing.T, s *site, kind string) (d diff) {
 		id, err := amqpjms.IDFrom(c.wire)
 		require.NoError(t, err)
 
-		request, reply := ask(id, amqpjms.ID{}, false)
+		request, reply := ask(id, func(*amqp.Message) {}, false)
 		d.want("JMSMessageID of the request", jms(c.messageID), request.JMSMessageID)
 		d.want("JMSCorrelationID of the request", "null", request.JMSCorrelationID)
 		correlation := correlationID(t, &d, "the reply", c.wire, reply)
 
-		request, reply = ask(amqpjms.NewID(), correlation, true)
+		request, reply = ask(amqpjms.NewID(), func(m *amqp.Message) { s.writer().SetCorrelationID(m, correlation) }, true)
 		d.want("JMSCorrelationID of the second request", jms(c.correlationID), request.JMSCorrelationID)
 		correlationID(t, &d, "the second reply", c.wire, reply)
+
+		if u, ok := c.wire.(amqp.UUID); ok {
+			request, _ = ask(amqpjms.NewID(), func(m *amqp.Message) { m.Properties.CorrelationID = uuid.UUID(u) }, true)
+			d.want("JMSCorrelationID from a uuid.UUID", jms(c.correlationID), request.JMSCorrelationID)
+		}
 	}
 	return d
 }
