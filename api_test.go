@@ -31,9 +31,10 @@ func checkAPI(t *testing.T, dir string) {
 	b, err := os.ReadFile(list)
 	require.NoError(t, err)
 	listed := strings.Split(strings.TrimSuffix(string(b), "\n"), "\n")
-	require.Empty(t, without(exported, listed), "exported and not listed")
-	require.Empty(t, without(listed, exported), "listed and not exported")
-	require.Equal(t, exported, listed, "sorted, without duplicates")
+	const update = "if that is intended, run UPDATE_API=1 go test -run TestAPI"
+	require.Empty(t, without(exported, listed), "exported and not listed in %s; %s", list, update)
+	require.Empty(t, without(listed, exported), "listed in %s and not exported, although a released name must stay; %s", list, update)
+	require.Equal(t, exported, listed, "%s must be sorted, without duplicates: run UPDATE_API=1 go test -run TestAPI", list)
 }
 
 func without(lines, others []string) string {

@@ -1,4 +1,4 @@
-package amqpjms
+package doccheck
 
 import (
 	"go/ast"

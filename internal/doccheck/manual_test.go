@@ -1,4 +1,4 @@
-package amqpjms
+package doccheck
 
 import (
 	"go/ast"
@@ -6,6 +6,7 @@ import (
 	"go/format"
 	"go/parser"
 	"go/token"
+	"log"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -29,6 +30,14 @@ var (
 )
 
 const wholeProgram = "package main\n"
+
+// TestMain runs the tests in the repository's root.
+func TestMain(m *testing.M) {
+	if err := os.Chdir("../.."); err != nil {
+		log.Fatal(err)
+	}
+	m.Run()
+}
 
 // filesMatching returns the text of files by their paths. Each pattern must match a file.
 func filesMatching(t *testing.T, patterns ...string) map[string]string {
@@ -115,6 +124,16 @@ func TestManualShowsTestedTables(t *testing.T) {
 	}
 }
 
+func TestManualListsDelayFormsInOrder(t *testing.T) {
+	const page = "docs/delivery-time.md"
+	files := filesMatching(t, page, "peer.go")
+	order := regexp.MustCompile(`var delayOrder = .*\{([^}]*)\}`).FindStringSubmatch(files["peer.go"])
+	require.NotNil(t, order)
+	rows := regexp.MustCompile("(?m)^\\| `Delay\\w+`").FindAllString(files[page], -1)
+	form := regexp.MustCompile(`Delay\w+`)
+	assert.Equal(t, form.FindAllString(order[1], -1), form.FindAllString(strings.Join(rows, ""), -1), "the table in %s must follow delayOrder", page)
+}
+
 // Readers search their logs for the texts that the page quotes, so each must be part of a string in the source.
 func TestTroubleshootingQuotesTheSource(t *testing.T) {
 	const page = "docs/troubleshooting.md"
@@ -190,7 +209,10 @@ func linkTargetsOf(path, page string) (targets []linkTarget) {
 }
 
 func TestManualLinksResolve(t *testing.T) {
-	pages := markdownPages(t)
+	pages, anchors := markdownPages(t), map[string][]string{}
+	for path, page := range pages {
+		anchors[path] = anchorsOf(page)
+	}
 	for path, page := range pages {
 		if filepath.Dir(path) == "docs" {
 			assert.True(t, strings.Contains(pages["README.md"], "]("+filepath.ToSlash(path)+")"), "README.md has no link to %s", path)
@@ -201,7 +223,7 @@ func TestManualLinksResolve(t *testing.T) {
 			}
 			_, err := os.Stat(target.path)
 			if assert.NoError(t, err, "%s: link to %s", path, target.path) && target.anchor != "" {
-				assert.Contains(t, anchorsOf(pages[target.path]), target.anchor, "%s: link to %s", path, target.path)
+				assert.Contains(t, anchors[target.path], target.anchor, "%s: link to %s", path, target.path)
 			}
 		}
 	}

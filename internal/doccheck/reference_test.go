@@ -1,7 +1,8 @@
-package amqpjms
+package doccheck
 
 import (
 	"go/ast"
+	"go/doc"
 	"go/parser"
 	"go/token"
 	"regexp"
@@ -58,4 +59,29 @@ func TestReferenceLinksToManual(t *testing.T) {
 		}
 	}
 	require.NotZero(t, links)
+}
+
+// If any struct embeds error, go/doc takes error for a type of the package. A function that returns a value and an error
+// then belongs to neither type.
+func TestReferenceListsConstructorsWithTheirTypes(t *testing.T) {
+	fset := token.NewFileSet()
+	var files []*ast.File
+	for path, source := range filesMatching(t, "*.go") {
+		if !strings.HasSuffix(path, "_test.go") {
+			file, err := parser.ParseFile(fset, path, source, parser.SkipObjectResolution)
+			require.NoError(t, err)
+			files = append(files, file)
+		}
+	}
+	reference, err := doc.NewFromFiles(fset, files, "amqpjms", doc.AllDecls) // as go doc does
+	require.NoError(t, err)
+	typeOf := map[string]string{}
+	for _, typ := range reference.Types {
+		for _, f := range typ.Funcs {
+			typeOf[f.Name] = typ.Name
+		}
+	}
+	for constructor, typ := range map[string]string{"Dial": "Client", "ParseID": "ID", "ParseSelector": "Selector", "MapBody": "Body"} {
+		assert.Equal(t, typ, typeOf[constructor], "go doc does not list %s with its type: does a struct embed error?", constructor)
+	}
 }
