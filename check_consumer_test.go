@@ -53,6 +53,7 @@ func TestConsumerCheck(t *testing.T) {
 		{queue, "JMSXDeliveryCount > 1", "View.DeliveryCount"},
 		{brokerJ, "JMSXGroupID = 'g'", "application property"},
 		{classic, "JMS_AMQP_CONTENT_TYPE = 'a/b'", "application property"},
+		{classic, "JMS_AMQP_CONTENT_ENCODING = 'gzip'", "Consumer.AnySelector"},
 		{queue, "NOT a = 1", "NOT (a = 1)"},
 		{classic, "b AND not\ta IS NULL", "NOT (a IS NULL)"},
 		{queue, "NOT (a = 1) AND NOT b AND NOT c = TRUE AND d NOT LIKE 'x'", ""},

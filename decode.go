@@ -429,9 +429,9 @@ func elements[T any](r *wire.Reader, constructor []byte, n int, read func(*wire.
 }
 
 // A Described is a value of a described type [amqp 1.1.2], such as .NET's DateTimeOffset, a long
-// with the descriptor com.microsoft:datetime-offset. It can be anywhere in a message where any
-// value can. [ObjectBody], [Stamp.Apply] and [Forwarder.Forward] convert it to go-amqp's unexported
-// type.
+// with the descriptor com.microsoft:datetime-offset. It can be sent in a body or an annotation, but
+// [Change], [Editor.SetProperty] and [Message.Properties] refuse it. [ObjectBody], [Stamp.Apply] and
+// [Forwarder.Forward] convert it to go-amqp's unexported type.
 type Described struct {
 	Descriptor any // amqp.Symbol or uint64
 	Value      any
