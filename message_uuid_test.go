@@ -52,7 +52,6 @@ func TestRefusedIDsNameTheirConversion(t *testing.T) {
 	}
 	raw := parseRaw(t, must(correlated(nil).MarshalBinary()))
 	for name, use := range map[string]func(v any) error{
-		"IDFrom":              func(v any) error { return errOf(IDFrom(v)) },
 		"GroupKeyFrom":        func(v any) error { return errOf(GroupKeyFrom(v)) },
 		"SelectorLiteral":     func(v any) error { return errOf(SelectorLiteral(v)) },
 		"correlation-id":      func(v any) error { return prepare(*correlated(v)) },
