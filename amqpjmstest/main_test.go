@@ -1,0 +1,9 @@
+package amqpjmstest_test
+
+import (
+	"testing"
+
+	"github.com/amqpjms/amqpjms/internal/testlog"
+)
+
+func TestMain(m *testing.M) { testlog.Run(m) }
