@@ -34,15 +34,22 @@ func (q *retryQuota) allow() bool {
 	return false
 }
 
+// A logHistory records what the log has said of a message's retries. A batch keeps it in its first message.
+type logHistory struct {
+	failures int
+	at       time.Time // of the last line above Debug level
+}
+
 // level returns the level for a failure that will be retried: usual, or Debug for most repeats. Regardless of the
-// quota, a message's first four failures are logged, and a stuck group is named again within ten minutes.
-func (q *retryQuota) level(usual slog.Level, part []*work, earlierFailures int) slog.Level {
-	w := part[0]
-	reminds := time.Since(w.logged) >= 9*time.Minute && slices.ContainsFunc(part, (*work).hasGroup)
-	due := earlierFailures < 4 || reminds || q.allow()
+// quota, a message's first four failures are logged, and with the default backoff a stuck group is named every ten minutes.
+func (q *retryQuota) level(usual slog.Level, part []*work) slog.Level {
+	past := &part[0].logged
+	past.failures++
+	reminds := time.Since(past.at) >= 9*time.Minute && slices.ContainsFunc(part, (*work).hasGroup)
+	due := past.failures <= 4 || reminds || q.allow()
 	if !due {
 		return slog.LevelDebug
 	}
-	w.logged = time.Now()
+	past.at = time.Now()
 	return usual
 }

@@ -56,6 +56,18 @@ func failInConsumeTx(g *rig, fail func(amqpjms.View) error) {
 	g.consumeTx(*withMissingDeadLetters(), func(_ context.Context, _ *amqpjms.Tx, v amqpjms.View) error { return fail(v) })
 }
 
+// failInRefusedCommits has the broker refuse every commit. Each refusal makes ConsumeTx attach again.
+func failInRefusedCommits(g *rig, fail func(amqpjms.View) error) {
+	g.broker.Commit = func([][]byte) []byte { return amqptest.RejectedWith("amqp:transaction:rollback") }
+	failInConsumeTx(g, fail)
+}
+
+// failInOutputs has each output fail in a way that does not count as an attempt.
+func failInOutputs(g *rig, _ func(amqpjms.View) error) {
+	g.outcomeAt("out", amqptest.RejectedWith("amqp:link:detach-forced"))
+	g.consumeTx(amqpjms.ConsumeOptions{}, relay)
+}
+
 func failInPairs(g *rig, fail func(amqpjms.View) error) {
 	inBackground(func() error {
 		return g.ConsumeBatches(g.within(time.Hour), fromQueue("q"), &amqpjms.ConsumeOptions{Batch: 2}, func(_ context.Context, batch []amqpjms.View) error {
@@ -96,6 +108,12 @@ func TestOutageLogsFewLines(t *testing.T) {
 		}
 		return down(v)
 	}
+	downButLast := func(v amqpjms.View) error {
+		if textIn(v) == "39/" {
+			return nil
+		}
+		return down(v)
+	}
 	all := []string{"database down", "no database", "cannot move"}
 	const full, some = heldByDefault, 40 // stacks and refused attaches make a test slow
 	type row struct {
@@ -112,6 +130,8 @@ func TestOutageLogsFewLines(t *testing.T) {
 		"ConsumeTx":                         {failInConsumeTx, down, all[:1], full, full},
 		"no dead-letter queue":              {failInConsume, givesUp, all[2:], some, some},
 		"no dead-letter queue in ConsumeTx": {failInConsumeTx, givesUp, all[2:], full, full},
+		"a refused commit among errors":     {failInRefusedCommits, downButLast, all[:1], some, some - 1},
+		"uncounted commits":                 {failInOutputs, nil, []string{"without counting"}, some, some},
 		"all kinds at once":                 {failInConsume, mixed, all, full, full},
 		"rare kinds among errors":           {failInConsume, rare, all, full, full},
 	}, func(t *testing.T, g *rig, r row) {
@@ -182,6 +202,32 @@ func TestLonePoisonMessageLogsEveryFailureOfItsBatch(t *testing.T) {
 		}))
 		require.Greater(t, failures, 50)
 		require.Equal(t, failures, strings.Count(g.logs.String(), "unexpected order"))
+	})
+}
+
+func TestOutageLogsEachLostDeadLetter(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		const messages = 20
+		g.answer("missing", amqptest.Answer{Blocked: true})
+		g.dial()
+		g.publishGroups(messages)
+		from, o := fromQueue("q"), withMissingDeadLetters()
+		from.PreSettled, o.Handlers = true, messages
+		g.consume(from, o, func(context.Context, amqpjms.View) error { return amqpjms.ErrPermanent })
+		time.Sleep(200 * time.Second) // into the seventh try of each copy
+		g.broker.Cut()
+		time.Sleep(time.Minute)
+		require.Equal(t, messages, strings.Count(g.logs.String(), "the message is lost"))
+	})
+}
+
+func TestOutageLogsUnreadableInputOnce(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dialWithoutDeadLetterQueue()
+		g.broker.Publish("q", []byte("not AMQP"))
+		failInConsumeTx(g, nil)
+		time.Sleep(time.Minute)
+		require.Equal(t, 1, strings.Count(g.logs.String(), "message given up"))
 	})
 }
 
