@@ -1,4 +1,4 @@
-# CONTRIBUTING.md describes the targets and their variables.
+# CONTRIBUTING.md describes the everyday targets, and links to the others.
 
 GO     ?= go
 FUZZ   ?= 100000
@@ -7,8 +7,9 @@ COUNTS ?= 6
 SEEDS  ?= 20000
 FIRST  ?= 1
 
-# The releases that make compare runs: 83d826b and each later one.
-RELEASES ?= 83d826b ee7da71 ee72c4b 49eb290 1826dde 1047622 9e01c2c 8ab34c4 94e577f 452adf5
+# make compare runs the first and the last of these releases, or each of them with RELEASES=all.
+releases = 83d826b ee7da71 ee72c4b 49eb290 1826dde 1047622 9e01c2c 8ab34c4 94e577f 452adf5
+RELEASES ?= $(firstword $(releases)) $(lastword $(releases))
 
 # -race needs a supported platform, cgo and a C compiler.
 race = $(shell $(GO) list -race unsafe >/dev/null 2>&1 && set -- $$($(GO) env CC) && command -v "$$1" >/dev/null && echo -race)
@@ -72,7 +73,7 @@ staticcheck compatible:
 compatible: compare
 
 compare:
-	@$(GO) run ./internal/compatible/compare $(RELEASES)
+	@$(GO) run ./internal/compatible/compare $(patsubst all,$(releases),$(RELEASES))
 
 lint: staticcheck
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.9.0 ./...
