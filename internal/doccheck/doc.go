@@ -1,3 +1,10 @@
 // Package doccheck tests the manual, the reference and the layout of the source. It only reads files, and does not
-// import amqpjms, so its tests take seconds.
+// import amqpjms, so its tests take seconds. They check that:
+//
+//   - the manual's links resolve, and Troubleshooting quotes the real logs and errors;
+//   - the README's programs match two examples, and each Go block in the manual comes from an example, the replier,
+//     internal/recipes or internal/refqueue;
+//   - the reference lists constructors with their types, and links to the pages that it mentions, for which the comment
+//     on a field needs the whole URL;
+//   - the source follows the table of layers in CONTRIBUTING.md, and the list of packages in internal/README.md.
 package doccheck

@@ -80,7 +80,7 @@ func compare(releases []string) error {
 	for _, d := range worse {
 		fmt.Println(d)
 	}
-	return fmt.Errorf("%d of %d programs fared worse in each of %d runs; see CONTRIBUTING.md", len(suspects), len(now.runs), rounds)
+	return fmt.Errorf("%d of %d programs fared worse in each of %d runs; see internal/compatible/README.md", len(suspects), len(now.runs), rounds)
 }
 
 // unpack writes the source of a release to a new directory, with the programs of the working tree.
