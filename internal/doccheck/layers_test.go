@@ -19,6 +19,7 @@ import (
 
 // Each file uses only declarations of its layer and those above it in CONTRIBUTING.md's list.
 func TestFilesUseThoseAbove(t *testing.T) {
+	t.Chdir(root)
 	b, err := os.ReadFile("CONTRIBUTING.md")
 	require.NoError(t, err)
 	_, table, found := strings.Cut(string(b), "| layer | families |")
@@ -72,6 +73,7 @@ func (emptyPackages) Import(path string) (*types.Package, error) {
 }
 
 func TestInternalReadmeSaysWhatShips(t *testing.T) {
+	t.Chdir(root)
 	listed := map[string][]string{} // packages by heading
 	var all []string
 	for _, section := range strings.Split(filesMatching(t, "internal/README.md")["internal/README.md"], "\n## ")[1:] {
@@ -99,6 +101,7 @@ func TestInternalReadmeSaysWhatShips(t *testing.T) {
 
 // internalImports returns the packages below internal/ that a package imports, directly or not.
 func internalImports(t *testing.T, pkg string) (names []string) {
+	filesMatching(t, "*.go", "amqpjmstest/*.go", "internal/*/*.go") // go test's cache does not see what go list reads
 	out, err := exec.Command("go", "list", "-deps", pkg).Output()
 	require.NoError(t, err)
 	for path := range strings.FieldsSeq(string(out)) {

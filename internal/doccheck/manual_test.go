@@ -6,7 +6,6 @@ import (
 	"go/format"
 	"go/parser"
 	"go/token"
-	"log"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -31,13 +30,8 @@ var (
 
 const wholeProgram = "package main\n"
 
-// TestMain runs the tests in the repository's root.
-func TestMain(m *testing.M) {
-	if err := os.Chdir("../.."); err != nil {
-		log.Fatal(err)
-	}
-	m.Run()
-}
+// Each test changes to the repository's root. If TestMain did that, go test would cache results after an edit.
+const root = "../.."
 
 // filesMatching returns the text of files by their paths. Each pattern must match a file.
 func filesMatching(t *testing.T, patterns ...string) map[string]string {
@@ -66,6 +60,7 @@ func unindented(code string) string {
 
 // The README has two examples as pkg.go.dev shows them, each with its output.
 func TestReadmeHasWholePrograms(t *testing.T) {
+	t.Chdir(root)
 	const path = "example_service_test.go"
 	readme, files := filesMatching(t, "README.md")["README.md"], token.NewFileSet()
 	file, err := parser.ParseFile(files, path, filesMatching(t, path)[path], parser.ParseComments)
@@ -87,6 +82,7 @@ func TestReadmeHasWholePrograms(t *testing.T) {
 
 // GitHub cuts off a wider line of code.
 func TestReadmeCodeFits(t *testing.T) {
+	t.Chdir(root)
 	readme := filesMatching(t, "README.md")["README.md"]
 	code := slices.Concat(markdownBlock.FindAllString(readme, -1), markdownIndented.FindAllString(readme, -1))
 	for line := range strings.SplitSeq(strings.Join(code, "\n"), "\n") {
@@ -97,6 +93,7 @@ func TestReadmeCodeFits(t *testing.T) {
 // Each Go block of the manual consists of consecutive lines of an example, the replier, a recipe or the
 // reference queue. TestReadmeHasWholePrograms checks the README's whole programs.
 func TestManualShowsCompiledCode(t *testing.T) {
+	t.Chdir(root)
 	var compiled string
 	for _, source := range filesMatching(t, "example_*_test.go", "internal/cmd/replier/main.go", "internal/recipes/recipes.go", "internal/refqueue/*.go") {
 		compiled += unindented(source)
@@ -115,6 +112,7 @@ func TestManualShowsCompiledCode(t *testing.T) {
 
 // The tables of the manual are those in the comments of the examples, which make interop-postgres creates.
 func TestManualShowsTestedTables(t *testing.T) {
+	t.Chdir(root)
 	const page, examples = "docs/batches.md", "example_database_test.go"
 	files := filesMatching(t, page, examples)
 	blocks := slices.DeleteFunc(markdownBlock.FindAllStringSubmatch(files[page], -1), func(block []string) bool { return block[1] != "sql" })
@@ -125,6 +123,7 @@ func TestManualShowsTestedTables(t *testing.T) {
 }
 
 func TestManualListsDelayFormsInOrder(t *testing.T) {
+	t.Chdir(root)
 	const page = "docs/delivery-time.md"
 	files := filesMatching(t, page, "peer.go")
 	order := regexp.MustCompile(`var delayOrder = .*\{([^}]*)\}`).FindStringSubmatch(files["peer.go"])
@@ -136,6 +135,7 @@ func TestManualListsDelayFormsInOrder(t *testing.T) {
 
 // Readers search their logs for the texts that the page quotes, so each must be part of a string in the source.
 func TestTroubleshootingQuotesTheSource(t *testing.T) {
+	t.Chdir(root)
 	const page = "docs/troubleshooting.md"
 	foreign := []string{ // from Go and the brokers
 		"connection refused", "x509", "Unknown hostname", "not configured for queue support",
@@ -209,6 +209,7 @@ func linkTargetsOf(path, page string) (targets []linkTarget) {
 }
 
 func TestManualLinksResolve(t *testing.T) {
+	t.Chdir(root)
 	pages, anchors := markdownPages(t), map[string][]string{}
 	for path, page := range pages {
 		anchors[path] = anchorsOf(page)
@@ -231,6 +232,7 @@ func TestManualLinksResolve(t *testing.T) {
 
 // A hidden anchor that nothing links to only records an old layout.
 func TestManualHasNoUnusedAnchors(t *testing.T) {
+	t.Chdir(root)
 	pages := markdownPages(t)
 	var linked []linkTarget
 	for path, page := range pages {

@@ -38,6 +38,7 @@ func publicComments(t *testing.T, path, source string) (ofDeclarations, ofFields
 }
 
 func TestReferenceLinksToManual(t *testing.T) {
+	t.Chdir(root)
 	unlinked := []string{"message.go", "outcome.go", "peer.go", "view.go", "workers.go"} // files of 4e56a4a
 	pages, links := filesMatching(t, "docs/*.md"), 0
 	for path, source := range filesMatching(t, "*.go", "amqpjmstest/*.go") {
@@ -64,6 +65,7 @@ func TestReferenceLinksToManual(t *testing.T) {
 // If any struct embeds error, go/doc takes error for a type of the package. A function that returns a value and an error
 // then belongs to neither type.
 func TestReferenceListsConstructorsWithTheirTypes(t *testing.T) {
+	t.Chdir(root)
 	fset := token.NewFileSet()
 	var files []*ast.File
 	for path, source := range filesMatching(t, "*.go") {
