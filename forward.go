@@ -26,7 +26,7 @@ type Forwarder struct {
 	From Peer
 
 	// To is the next peer. A delay is forwarded as an absolute time, even in the past, because a
-	// relative one would start over: in x-opt-scheduled-enqueue-time if that is To's form, or else in
+	// relative one would start over: in To's form if that is absolute, or else in
 	// x-opt-delivery-time. If To cannot delay, a delay that has not elapsed is an error that matches
 	// [ErrUnsupported]. Unlike a [Producer], a Forwarder passes such a delay to the zero Peer, which may
 	// deliver the message immediately. For Broker-J, which would treat a long as a delay, a time in the past

@@ -448,7 +448,7 @@ func TestForwarder(t *testing.T) {
 // In a chain of brokers a delay is served once, whatever its form, and all of them read the same
 // delivery time.
 func TestForwardChain(t *testing.T) {
-	for _, form := range []DelayForm{DelayAbsolute, DelayRelative, DelayEnqueueTime, DelayProperty} {
+	for _, form := range delayOrder {
 		var m amqp.Message
 		p := Producer{Peer: delaying(form), DeliveryDelay: 5 * time.Second, TimeToLive: time.Minute}
 		s, err := p.Prepare(&m, sentAt())
@@ -505,7 +505,7 @@ func FuzzForward(f *testing.F) {
 		f.Add(wire, int64(1700000000000), byte(i%8), byte(i/8%8))
 		i++
 	})
-	for _, form := range []DelayForm{DelayAbsolute, DelayRelative, DelayEnqueueTime, DelayProperty} {
+	for _, form := range delayOrder {
 		var m amqp.Message
 		if _, err := (Producer{Peer: delaying(form), DeliveryDelay: time.Hour}).Prepare(&m, sentAt()); err != nil {
 			f.Fatal(err)
@@ -558,8 +558,8 @@ func FuzzForward(f *testing.F) {
 			asked, err := Consumer{Peer: forwarder.From}.ViewRaw(&in, sentAt()).DeliveryTime()
 			require.NoError(t, err)
 			want := DelayAbsolute
-			if forwarder.To.Delay == DelayEnqueueTime {
-				want = DelayEnqueueTime
+			if next := forwarder.To.Delay; next.written() && !delayForms[next].relative {
+				want = next
 			}
 			require.Equal(t, DelayRequest{want, asked}, request)
 			require.True(t, forwarder.To.Delay != DelayNone || request.Due(at))
@@ -573,8 +573,8 @@ func FuzzForward(f *testing.F) {
 
 // delayForm returns the encoded values of all forms of delay that a peer uses.
 func delayForm(t *testing.T, m *RawMessage, from Peer) (values []RawValue) {
-	for _, name := range []string{"x-opt-delivery-time", "x-opt-delivery-delay", "x-opt-scheduled-enqueue-time"} {
-		v, err := m.Annotation(name)
+	for _, annotation := range delayAnnotations(numberEntry{}) {
+		v, err := m.Annotation(annotation.Name)
 		require.NoError(t, err)
 		if v != nil {
 			values = append(values, v)
@@ -601,9 +601,7 @@ func otherAnnotations(t *testing.T, m *RawMessage) (pairs [][]byte) {
 		key := RawValue(r.Value())
 		r.Skip()
 		name, _ := key.text(wire.Symbol)
-		switch string(name) {
-		case "x-opt-delivery-time", "x-opt-delivery-delay", "x-opt-scheduled-enqueue-time":
-		default:
+		if (spelling{name: string(name)}).form() == DelayUnset {
 			pairs = append(pairs, r.Since(start))
 		}
 	}

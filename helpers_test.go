@@ -137,8 +137,11 @@ func errOf[T any](_ T, err error) error { return err }
 
 func delaying(form DelayForm) Peer { return Peer{Delay: form} }
 
-func forms() []DelayForm {
-	return []DelayForm{DelayUnset, DelayAbsolute, DelayRelative, DelayEnqueueTime, DelayProperty, DelayNone}
+func forms() (all []DelayForm) {
+	for f := range max(DelayNone+1, DelayForm(len(delayForms))) {
+		all = append(all, f)
+	}
+	return all
 }
 
 // full returns a message with every field, including delays and the stamp of an earlier send, with

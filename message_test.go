@@ -697,7 +697,7 @@ func TestApplyReplaces(t *testing.T) {
 
 // Apply removes the delay of an earlier send, whatever the two forms.
 func TestApplyLeavesNoDelay(t *testing.T) {
-	for _, before := range []DelayForm{DelayAbsolute, DelayRelative, DelayEnqueueTime, DelayProperty} {
+	for _, before := range delayOrder {
 		for _, form := range forms() {
 			for _, delay := range []time.Duration{0, time.Second} {
 				if delay > 0 && form.unfit(true, "", "") != nil {

@@ -1,6 +1,7 @@
 package amqpjms
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"testing"
@@ -38,8 +39,8 @@ func checkListsHave(t *testing.T, form DelayForm) {
 	assert.Equal(t, form == DelayProperty, row.property, "only DelayProperty can be a property: for another, change each use of that name")
 	if assert.GreaterOrEqual(t, place, 0, "add it to delayOrder in peer.go") {
 		assert.Equal(t, row.property, place == len(delayOrder)-1, "the property must be last in delayOrder")
-		assert.Equal(t, row.name, requestNames[place], "requestNames in check_hold.go must start with the forms of delayOrder")
 	}
+	assert.True(t, place >= 0 && requestNames[place] == row.name, "requestNames in check_hold.go must start with the forms of delayOrder")
 	assert.Equal(t, !row.property, slices.Contains(misplaceable(), row.name), "misplaceable in check.go must list each annotation")
 	peer := delaying(form)
 	assert.True(t, peer.mayRead(spelling{row.name, row.property}, wire.Long))
@@ -122,6 +123,12 @@ func checkReadersOf(t *testing.T, form DelayForm) {
 		stamp, m, err := v.Parts()
 		require.NoError(t, err, name)
 		assert.Equal(t, entryFor(form), delayEntriesIn(must(Editor{}.Append(nil, stamp, &m))), "Parts of %s", name)
+	}
+	if row := delayForms[form]; !row.property {
+		m := messageIn(form)
+		m.Annotations[row.name] = true
+		problems := fmt.Sprint(must(CheckMessage(m, consumer.Peer)))
+		assert.Contains(t, problems, "got boolean, want", "checker.delays in check.go must report a value of the wrong type")
 	}
 }
 

@@ -93,6 +93,6 @@ func TestDelayFormNames(t *testing.T) {
 // The lists of delay forms for reading, writing and removing agree.
 func TestDelayForms(t *testing.T) {
 	for f := range DelayForm(255) {
-		require.Equal(t, f.written(), slices.Contains(delayOrder[:], f), f)
+		require.Equal(t, f.written(), slices.Contains(delayOrder[:], f), "%v must be in both delayForms and delayOrder", f)
 	}
 }
