@@ -12,6 +12,8 @@ import (
 
 // A record is what the broker and the handlers have seen of a message.
 type record struct {
+	views []amqpjms.View // that the programs have been given
+
 	// Its way to its queue.
 	seen         bool   // the broker has got a transfer of it
 	refused      bool   // the broker has rejected it for a reason of its own

@@ -97,6 +97,8 @@ func (c *client) live(life context.Context) {
 func (c *client) connect(life context.Context) bool {
 	options := &amqpjms.ClientOptions{ClientID: c.id, DialContext: c.dial, Conn: amqp.ConnOptions{MaxSessions: c.maxSessions},
 		AssumeScheduler: true, Logger: slog.New(logTracer{client: c})}
+	// Small frames flow in both directions.
+	options.Conn.MaxFrameSize = uint32(min(c.maxFrame, 64<<10))
 	if c.quirks.passesOutcomes { // a router, which announces no features
 		options.Peer = amqpjms.Peer{Topics: true, TemporaryQueues: true}
 	}

@@ -31,7 +31,9 @@ func (c *client) call(ctx context.Context, plan callPlan) {
 	})
 	switch plan.method {
 	case send:
-		_, k.err = c.api.Send(ctx, first.producer(), first.build())
+		built := first.build()
+		_, k.err = c.api.Send(ctx, first.producer(), built)
+		overwrite(built)
 	case sendAll:
 		k.sendAll(ctx)
 	case transact:
@@ -55,6 +57,7 @@ func (k *call) sendAll(ctx context.Context) {
 		built = append(built, m.build())
 	}
 	results, err := k.client.api.SendAll(ctx, k.messages[0].producer(), built)
+	overwrite(built...)
 	for _, r := range results {
 		k.errs = append(k.errs, r.Err)
 	}
@@ -70,14 +73,18 @@ func (k *call) request(ctx context.Context) {
 	}
 	var reply amqpjms.View
 	reply, k.err = k.client.api.Request(ctx, m.producer(), built)
+	overwrite(built)
 	if k.err == nil {
-		k.reply, _ = k.client.recognize(reply) // the judge misses it
+		k.reply, _ = k.client.keep(reply) // the judge misses it
 	}
 }
 
 func sendIn(tx *amqpjms.Tx, messages []*message) error {
 	for _, m := range messages {
-		if _, err := tx.Send(m.producer(), m.build()); err != nil {
+		built := m.build()
+		_, err := tx.Send(m.producer(), built)
+		overwrite(built)
+		if err != nil {
 			return err
 		}
 	}

@@ -83,7 +83,7 @@ func (j *job) handle(ctx context.Context, tx *amqpjms.Tx, views ...amqpjms.View)
 	var batch []*message
 	var takes time.Duration
 	for _, v := range views {
-		m, err := c.recognize(v)
+		m, err := c.keep(v)
 		if err != nil {
 			c.locked(func() { c.fail(verdictsAreTrue, nil, "%s is given a damaged message: %v", j.name, err) })
 			return err
@@ -123,10 +123,14 @@ func (j *job) work(ctx context.Context, tx *amqpjms.Tx, m *message, v amqpjms.Vi
 	case tx != nil:
 		err = sendIn(tx, m.outputs)
 		if err == nil && m.reply != nil {
-			err = tx.Reply(v, m.reply.build())
+			built := m.reply.build()
+			err = tx.Reply(v, built)
+			overwrite(built)
 		}
 	case m.reply != nil:
-		err = c.api.Reply(ctx, v, m.reply.build())
+		built := m.reply.build()
+		err = c.api.Reply(ctx, v, built)
+		overwrite(built)
 	}
 	if err != nil && !handsBack(err) {
 		c.locked(func() { m.noteFailure(err) })

@@ -16,7 +16,7 @@ func handsBack(err error) bool { return errors.Is(err, amqpjms.ErrRedeliver) }
 func (j *job) listen(o *amqpjms.ConsumeOptions) {
 	c := j.client
 	o.Settled = func(v amqpjms.View, why error) {
-		m, err := c.recognize(v)
+		m, err := c.keep(v)
 		c.locked(func() {
 			switch {
 			case err != nil:

@@ -27,6 +27,9 @@
 // books what became of each label, and the judge compares that with what a Client has said. In a trace,
 // "A2" is the Client that replaces "A1", "A2/3" is its third connection, and a job is a call of Consume.
 //
+// Each message also has its own body, which the broker and the programs compare whenever it arrives. The programs
+// overwrite what they have sent once a call returns, and keep each View, which the judge compares again at the end.
+//
 // There is one broker, which never crashes. No scenario has subscriptions, browsers, pre-settled messages,
 // delays, expiry, or a session or coordinator that the broker ends; internal/clienttest has scripted tests for those.
 package simulation

@@ -28,7 +28,7 @@ func (w *world) judgeCall(k *call) {
 		}
 	}
 	if k.err == nil && k.reply != first.reply {
-		w.fail(verdictsAreTrue, first, "%s returns another message than the reply to %s", k.method, first.label)
+		w.fail(verdictsAreTrue, first, "%s returns a damaged message, or another than the reply to %s", k.method, first.label)
 	}
 	if k.err == nil && k.method == transact && !w.quirks.keepsTransactions() {
 		w.fail(verdictsAreTrue, first, "Transact returns nil, but the peer has taken %s outside the transaction", first.label)
@@ -102,5 +102,16 @@ func (w *world) judgeDone(j *job) {
 func (w *world) judgeLimit(j *job) {
 	if j.fulfilled && j.settled != j.limit && !w.allows(limitCountsWhatIsKnown, j.client.hadLoss) {
 		w.fail(verdictsAreTrue, nil, "%s with a Limit of %d has returned nil after %d messages", j.name, j.limit, j.settled)
+	}
+}
+
+// judgeViews checks that each View still shows the message that it showed when a program was given it.
+func (w *world) judgeViews() {
+	for _, m := range w.messages {
+		for _, v := range m.views {
+			if now, err := w.recognize(v); now != m {
+				w.fail(verdictsAreTrue, m, "a View of %s has changed while a program kept it: %v", m.label, err)
+			}
+		}
 	}
 }

@@ -91,7 +91,8 @@ type message struct {
 	outputs   []*message
 	reply     *message
 
-	input *message // whose handler sends this message, or nil
+	input   *message // whose handler sends this message, or nil
+	content content
 	record
 }
 

@@ -52,6 +52,7 @@ func run(s *scenario, verbose bool) *world {
 	}
 	w.sleep(tidyLimit)
 	w.judgeEnd()
+	w.judgeViews()
 	return w
 }
 
