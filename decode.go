@@ -429,8 +429,8 @@ func elements[T any](r *wire.Reader, constructor []byte, n int, read func(*wire.
 }
 
 // A Described is a value of a described type [amqp 1.1.2], such as .NET's DateTimeOffset, a long
-// with the descriptor com.microsoft:datetime-offset. It can be sent in a body or an annotation, but
-// [Change], [Editor.SetProperty] and [Message.Properties] refuse it. [ObjectBody], [Stamp.Apply] and
+// with the descriptor com.microsoft:datetime-offset. It can be sent in an object body or an annotation.
+// [Change] and [Message.Properties] take it only inside [ValueOf]. [ObjectBody], [Stamp.Apply] and
 // [Forwarder.Forward] convert it to go-amqp's unexported type.
 type Described struct {
 	Descriptor any // amqp.Symbol or uint64

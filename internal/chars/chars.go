@@ -1,5 +1,5 @@
 // Package chars rewrites the values in a stream of AMQP frames that go-amqp cannot decode. It is the code of
-// amqpjms.CharRewriter, whose tests cover it.
+// amqpjms.CharRewriter, whose tests cover most of it.
 package chars
 
 import (
