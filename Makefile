@@ -132,7 +132,7 @@ interop-java:
 	internal/interop/java/build.sh
 
 # -v prints the table of results. The tests report missing programs.
-live_test = internal/interop/run.sh $(GO) test -tags interop -count=1 -v
+live_test = internal/interop/run.sh $(GO) test -tags interop -vet off -count=1 -v
 
 interop:
 	$(live_test) -parallel 4 -timeout 50m -skip '^(TestRabbitMQ|TestOld.*|TestWorkers|TestClusterLong.*|TestPostgres)$$' ./internal/interop

@@ -96,9 +96,11 @@ func TestSendAllInterrupted(t *testing.T) {
 }
 
 func TestBatchGivesUpOnlyItsBadMessage(t *testing.T) {
+	t.Parallel()
 	const size, bad = 500, 317
 	run := func(name string, failure error) {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			onQueues(t, func(t *testing.T, s *site, q node) {
 				c, dead := s.service(t), s.node(t, "dead")
 				ns, ms := oneGroup(size)

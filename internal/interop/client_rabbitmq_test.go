@@ -53,6 +53,7 @@ func TestClientSendsToExchangeByReceivedName(t *testing.T) {
 }
 
 func TestClientConsumesStreamAcrossCuts(t *testing.T) {
+	t.Parallel()
 	onRabbitMQ(t, func(t *testing.T, s *site) {
 		const cuts, each = 20, 40
 		producer, stream := s.service(t), s.typed(t, "stream", "stream")

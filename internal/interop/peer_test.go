@@ -54,10 +54,11 @@ func java(class string, args ...string) *exec.Cmd {
 	return exec.Command("java", append(java, args...)...)
 }
 
-// buildProgram compiles the Go program in a directory, and returns its path.
+// buildProgram compiles the Go program in a directory, and returns its path. The program stays beside the Java classes,
+// so that later tests need not link it again.
 func buildProgram(t testing.TB, dir string) string {
 	t.Helper()
-	program := filepath.Join(t.TempDir(), filepath.Base(dir))
+	program := must(filepath.Abs(filepath.Join("java", "target", "go", filepath.Base(dir))))
 	if out, err := exec.Command("go", "build", "-tags", "interop", "-o", program, "./"+dir).CombinedOutput(); err != nil {
 		t.Fatalf("go build %s: %v\n%s", dir, err, out)
 	}
