@@ -316,3 +316,18 @@ func TestDialNeedsAnAnswerToItsEndExceptFromRabbitMQ3(t *testing.T) {
 		})
 	}
 }
+
+func TestStreamRewindsOnlyOnceForUnsettledMessage(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.options.Peer = amqpjms.RabbitMQ3()
+		g.dial()
+		event := amqp.Message{Annotations: amqp.Annotations{"x-stream-offset": int64(7)}, Value: "x"}
+		g.broker.Publish("/amq/queue/stream", must(event.MarshalBinary()))
+		g.consume(fromQueue("stream"), nil, failingFor(time.Second))
+		for _, offset := range []string{"\x53\x07", "\x53\x08"} {
+			g.broker.Cut()
+			time.Sleep(time.Minute)
+			require.Equal(t, 1, g.frames("attach", "rabbitmq:stream-offset-spec"+offset))
+		}
+	})
+}

@@ -342,3 +342,18 @@ func TestSendAllKeepsNoResultOfLostConnection(t *testing.T) {
 		require.ErrorContains(t, results[0].Err, "amqp:not-found")
 	})
 }
+
+func TestSendAllWithdrawsWaitingMessageAfterFailure(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		require.NoError(t, g.sendText("q", "attaches the link"))
+		g.outcomeAt("q", amqptest.Rejected())
+		g.broker.LimitWindow("q", 2) // leaves room for one more message
+		synctest.Wait()
+		start := time.Now()
+		results, err := g.SendAll(g.within(time.Minute), toQueue("q"), []*amqpjms.Message{amqpjms.NewText("rejected"), amqpjms.NewText("waits")})
+		require.ErrorIs(t, err, amqpjms.ErrNotAccepted)
+		requireFate(t, results[1].Err, amqpjms.ErrNotSent)
+		require.Zero(t, time.Since(start))
+	})
+}

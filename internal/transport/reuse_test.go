@@ -316,3 +316,13 @@ func TestBurstOfFramesLeavesNoLargeBuffer(t *testing.T) {
 		}
 	})
 }
+
+// The Conn shortens the name in this attach from "a\x001" to "a".
+func TestWriteLeavesItsArgumentUnchanged(t *testing.T) {
+	written := append([]byte(amqpHeader), framed(list(performBegin, null), list(performAttach, "a103610031", u(0), no))...)
+	c, buffer := Wrap(new(scriptConn), MinFrame, 100), slices.Clone(written)
+	_, err := c.Write(buffer)
+	require.NoError(t, err)
+	require.NoError(t, c.Close())
+	require.Equal(t, written, buffer)
+}
