@@ -92,7 +92,7 @@ func TestConsumerTimeoutOfFailingMessage(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		require.Equal(t, 1, q.warnings())
-		require.Regexp(t, `WARN.*consumer timeout.*lift that timeout.*ConsumeOptions\.Attempts.*good messages.*source=`, q.logs.String())
+		require.Regexp(t, `WARN.*consumer timeout.*lift that timeout.*ConsumeOptions\.Attempts.*good messages.*from=`, q.logs.String())
 		require.Len(t, q.heard(codeDisposition), int(q.Status().Consumers[0].Handled), "the Client only tells")
 	})
 }

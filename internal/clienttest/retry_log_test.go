@@ -2,10 +2,13 @@ package clienttest
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"math"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"sync/atomic"
@@ -264,5 +267,44 @@ func TestOutageLogsTheFateOfEachMessage(t *testing.T) {
 		}
 		require.Len(t, lines, messages)
 		require.False(t, strings.Contains(logged, "moves it") || strings.Contains(logged, "moved to"), "nothing has moved")
+	})
+}
+
+// ReplaceAttr is that of log/slog's example, which takes any value with the key "source" for a *slog.Source.
+func TestLogsSuitSlogsExampleLogger(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		shorten := func(_ []string, a slog.Attr) slog.Attr {
+			if a.Key == slog.SourceKey {
+				source := a.Value.Any().(*slog.Source)
+				source.File = filepath.Base(source.File)
+			}
+			return a
+		}
+		g.options.Logger = slog.New(slog.NewJSONHandler(&g.logs, &slog.HandlerOptions{AddSource: true, Level: slog.LevelDebug, ReplaceAttr: shorten}))
+		g.answer("dead", amqptest.Answer{Blocked: true})
+		g.dial()
+		o := &amqpjms.ConsumeOptions{Handlers: 2, Held: 2, Attempts: 2, Limit: 2, DeadLetter: amqpjms.Queue.Named("dead")}
+		ended := g.consume(fromQueue("q"), o, failFor("a/1", io.EOF))
+		g.publish("q", "a/1", "a/2")
+		time.Sleep(time.Minute)
+		g.broker.Cut()
+		time.Sleep(time.Minute)
+		g.broker.Unblock("dead")
+		require.NoError(t, <-ended)
+
+		for _, want := range []string{"handler failed", "consumer stalled", "cannot move a message", "connection lost", "given up", `"from":"queue q"`} {
+			require.Contains(t, g.logs.String(), want)
+		}
+		for _, line := range g.logs.entries {
+			d := json.NewDecoder(strings.NewReader(line))
+			must(d.Token()) // the opening brace
+			var keys []json.Token
+			for d.More() {
+				key := must(d.Token())
+				require.NotContains(t, keys, key, line)
+				keys = append(keys, key)
+				require.NoError(t, d.Decode(new(json.RawMessage)))
+			}
+		}
 	})
 }

@@ -6,5 +6,6 @@
 //     internal/recipes or internal/refqueue;
 //   - the reference lists constructors with their types, and links to the pages that it mentions, for which the comment
 //     on a field needs the whole URL;
+//   - no log line, in the source or the manual, uses a key that log handlers reserve;
 //   - the source follows the table of layers in CONTRIBUTING.md, and the list of packages in internal/README.md.
 package doccheck
