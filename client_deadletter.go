@@ -1,0 +1,75 @@
+package amqpjms
+
+import (
+	"context"
+	"log/slog"
+	"time"
+)
+
+// moveToDeadLetters copies a message to the dead-letter queue, and then accepts the message. With ConsumeTx,
+// both happen in one transaction.
+func (s *consumption) moveToDeadLetters(ctx context.Context, log *slog.Logger, d *work, err error) decision {
+	makeCopy, done := s.sendDeadLetter, "amqpjms: message given up and moved to the dead-letter queue"
+	if s.handler.transacts {
+		makeCopy, done = s.outputDeadLetter, "amqpjms: message given up, will try to move it to the dead-letter queue"
+	}
+	// An unreadable message arrives with d.err set. Each delivery has its own first try, so the errors below are
+	// logged again while the broker keeps refusing commits.
+	first := d.err == nil || d.pauses == 0
+	if d.err == nil || d.uncommitted == nil { // otherwise err says why committing the copy failed
+		d.err = err // a retry repeats only the copy
+		err = makeCopy(ctx, d)
+	}
+	if err != nil {
+		level := slog.LevelError
+		next, willRetry := s.afterFailedCopy(ctx)
+		if willRetry && !first {
+			level = s.retryLogs.deadLetters.level(level, []*work{d})
+		}
+		log.Log(ctx, level, "amqpjms: cannot move a message to the dead-letter queue, "+next, "reason", summary(d.err), "error", err)
+		return tryAgain()
+	}
+	if first || !s.handler.transacts { // ConsumeTx makes the copy again after each failed commit
+		log.ErrorContext(ctx, done, "error", d.err)
+	}
+	return settleAs(Accepted)
+}
+
+// afterFailedCopy describes what happens to a message that could not be dead-lettered. ctx is the handlers' context,
+// which stays live for pre-settled messages while the run stops.
+func (s *consumption) afterFailedCopy(ctx context.Context) (next string, willRetry bool) {
+	switch goesOn := ctx.Err() == nil && !s.conn.lost(); {
+	case goesOn && (s.preSettled() || !s.ending()):
+		return "will retry", true
+	case s.preSettled() || s.from.endsWithLink():
+		return "the message is lost", false
+	}
+	return "the message returns to the broker", false
+}
+
+func (s *consumption) sendDeadLetter(ctx context.Context, d *work) error {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second) // so that a full queue is logged
+	defer cancel()
+	to := s.options.DeadLetter
+	return s.client.record(to, s.client.send(ctx, to, func(k *connection, dst []byte) ([]byte, error) { return s.appendDeadLetter(k, dst, d) }))
+}
+
+func (s *consumption) outputDeadLetter(_ context.Context, d *work) error {
+	encoded, err := s.appendDeadLetter(s.conn, nil, d)
+	d.outputs = []output{{sending: sending{to: s.options.DeadLetter}, encoded: encoded}}
+	return err
+}
+
+// appendDeadLetter appends a message's dead-letter copy to dst. If the broker would refuse a value in the copy, the
+// original is wrapped as the body of a new message. Wrapped or not, the copy is larger than the original, and can
+// exceed the broker's size limit.
+func (s *consumption) appendDeadLetter(k *connection, dst []byte, d *work) ([]byte, error) {
+	from, to, why := k.withPeer(s.workers.Consumer), s.options.DeadLetter, summary(d.err)
+	now := time.Now()
+	b, err := from.appendDeadLetter(dst, d.view.Encoded(), to, why, now)
+	var m RawMessage
+	if err == nil && m.Parse(b[len(dst):]) == nil && k.checkFaults(&m, hold{}, sending{to: to, now: now}) != nil {
+		return from.appendWrappedDeadLetter(dst, d.view.Encoded(), to, why, now)
+	}
+	return b, err
+}
