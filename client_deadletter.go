@@ -47,11 +47,17 @@ func (s *consumption) afterFailedCopy(ctx context.Context) (next string, willRet
 	return "the message returns to the broker", false
 }
 
+// sendDeadLetter sends a message's copy once. The time limit lets a full queue be logged, and frees the handler; see
+// asideQueue. A copy that needs longer, such as a huge one on a slow link, is sent again and again, but nothing is lost.
 func (s *consumption) sendDeadLetter(ctx context.Context, d *work) error {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second) // so that a full queue is logged
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	to := s.options.DeadLetter
-	return s.client.record(to, s.client.send(ctx, to, func(k *connection, dst []byte) ([]byte, error) { return s.appendDeadLetter(k, dst, d) }))
+	v := s.client.send(ctx, to, func(k *connection, dst []byte) ([]byte, error) { return s.appendDeadLetter(k, dst, d) })
+	if ctx.Err() == context.DeadlineExceeded {
+		d.blocked = true
+	}
+	return s.client.record(to, v)
 }
 
 func (s *consumption) outputDeadLetter(_ context.Context, d *work) error {

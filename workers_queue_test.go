@@ -30,7 +30,7 @@ func TestMoveDerivesTheCounts(t *testing.T) {
 func TestMoveRefusesWhatTheDiagramLacks(t *testing.T) {
 	for _, move := range [][2]workState{
 		{stateNew, stateHandling}, {stateWaiting, stateCommitting}, {statePaused, stateSettled}, {stateHandling, stateHandling},
-		{stateCommitting, stateHandling}, {stateSettled, stateSettled}, {stateSettled, stateWaiting},
+		{stateHandling, stateAside}, {stateAside, stateHandling}, {stateCommitting, stateHandling}, {stateSettled, stateSettled}, {stateSettled, stateWaiting},
 	} {
 		var c workCounts
 		w := &work{state: move[0]}
