@@ -42,7 +42,7 @@ func TestFullDeadLetterQueue(t *testing.T) {
 	type options = amqpjms.ConsumeOptions
 	const ms = time.Millisecond
 	cut, restart := (*fullScene).cut, (*fullScene).restart
-	restartBehind := func(s *fullScene) {
+	restartBehind := func(s *fullScene) { // returned messages make a stop wait for the handlers, and then catch up
 		s.restart()
 		s.pass(200 * time.Second)
 		s.cut()
@@ -76,6 +76,7 @@ func TestFullDeadLetterQueue(t *testing.T) {
 		"a cut":                        {backlog: 30, poison: oneIn(10), passed: 27, then: cut},
 		"a stop":                       {backlog: 400, poison: oneIn(10), full: 21 * time.Minute, passed: 360, then: restart},
 		"stops of Classic's model":     {product: "ActiveMQ", backlog: 600, groups: 5, poison: firstFew(5), stalled: true, then: restartBehind},
+		"the same with slow handlers":  {product: "ActiveMQ", backlog: 100, groups: 5, poison: firstFew(2), handle: 29 * time.Second, passed: 15, then: restartBehind, drainsWithin: time.Hour},
 		"a stop with room and Settled": {backlog: 20, poison: firstFew(20), listen: 3 * time.Second, full: 11 * time.Minute, then: afterRoom(restart), drainsWithin: time.Minute},
 		"a pre-settled stop with room": {preSettled: true, backlog: 20, poison: oneIn(4), passed: 15, then: func(s *fullScene) { time.AfterFunc(5*time.Second, s.makeRoom); s.restart() }},
 
