@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
-	"github.com/google/uuid"
 	"github.com/amqpjms/amqpjms/internal/goamqp"
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
@@ -69,8 +68,6 @@ func scalarFrom(v any) scalar {
 		return scalar{} // out of AMQP's range
 	case amqp.UUID:
 		return uuidScalar(v)
-	case uuid.UUID:
-		return uuidScalar(v)
 	case []any:
 		return scalar{typ: wire.List}
 	case map[string]any, map[any]any, map[amqp.Symbol]any, amqp.Annotations:
@@ -82,6 +79,9 @@ func scalarFrom(v any) scalar {
 		return scalar{typ: wire.Described}
 	case unread:
 		return scalar{}
+	}
+	if u, ok := asUUID(v); ok {
+		return uuidScalar(u)
 	}
 	if b, ok := goamqp.UbyteArray(v); ok {
 		return scalar{typ: wire.Array, data: b}

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
-	"github.com/google/uuid"
 	"github.com/amqpjms/amqpjms/internal/goamqp"
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
@@ -64,8 +63,6 @@ func appendAny(b []byte, what string, v any, depth int) ([]byte, error) {
 		return wire.AppendTimestamp(b, ms), nil
 	case amqp.UUID:
 		return wire.AppendUUID(b, v), nil
-	case uuid.UUID:
-		return wire.AppendUUID(b, v), nil
 	case string:
 		if err := checkString(what, v); err != nil {
 			return b, err
@@ -102,6 +99,9 @@ func appendAny(b []byte, what string, v any, depth int) ([]byte, error) {
 			return b, v.err
 		}
 		return appendAny(b, what, v.encoded(), depth)
+	}
+	if u, ok := asUUID(v); ok {
+		return wire.AppendUUID(b, u), nil
 	}
 	return appendRare(b, what, v, depth)
 }

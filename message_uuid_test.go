@@ -7,12 +7,14 @@ import (
 
 	"github.com/Azure/go-amqp"
 	"github.com/google/uuid"
+	otheruuid "github.com/amqpjms/amqpjms/internal/testuuid"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
-func TestGoogleUUIDAsID(t *testing.T) {
+func TestUUIDAsID(t *testing.T) {
 	id := uuid.MustParse("0f1e2d3c-4b5a-6978-8796-a5b4c3d2e1f0")
+	other := otheruuid.UUID(id)
 	onWire := string(unhexed(t, "98 0f1e2d3c4b5a69788796a5b4c3d2e1f0")) // [amqp 1.6.18]
 	for name, row := range map[string]struct {
 		write  func(*amqp.Message, time.Time) (Stamp, error)
@@ -23,6 +25,10 @@ func TestGoogleUUIDAsID(t *testing.T) {
 		"Prepare with a pointer": {Producer{}.Prepare, amqp.MessageProperties{CorrelationID: &id}, (*RawMessage).CorrelationID},
 		"Complete":               {Producer{}.Complete, amqp.MessageProperties{CorrelationID: id}, (*RawMessage).CorrelationID},
 		"Complete's message-id":  {Producer{}.Complete, amqp.MessageProperties{MessageID: id}, (*RawMessage).MessageID},
+
+		"another package's":              {Producer{}.Prepare, amqp.MessageProperties{CorrelationID: other}, (*RawMessage).CorrelationID},
+		"a pointer to another package's": {Producer{}.Prepare, amqp.MessageProperties{CorrelationID: &other}, (*RawMessage).CorrelationID},
+		"another package's message-id":   {Producer{}.Complete, amqp.MessageProperties{MessageID: other}, (*RawMessage).MessageID},
 	} {
 		t.Run(name, func(t *testing.T) {
 			before := row.shared
@@ -75,6 +81,8 @@ func TestRefusedIDsNameTheirConversion(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			u, id := uuid.UUID{1}, NewID()
 			require.Error(t, use(id))
+			require.Equal(t, use(u), use(otheruuid.UUID(u)), "another package's")
+			require.Equal(t, use(&u), use((*otheruuid.UUID)(&u)), "a pointer to another package's")
 			for v, conversions := range map[any]map[string]any{
 				u:  {"convert it to an amqp.UUID": amqp.UUID(u), "use its String method": u.String()},
 				id: {"use ID.Value": id.Value(), "use its String method": id.String()},
@@ -86,5 +94,24 @@ func TestRefusedIDsNameTheirConversion(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestUUIDOfAnyPackage(t *testing.T) {
+	plain := amqp.UUID{0: 1, 7: 2, 15: 3}
+	results := func(v any) []any {
+		encoded := must(Editor{}.Append(nil, Stamp{}, &Message{Annotations: []Entry{{"x-a", v}}}))
+		return []any{must(IDFrom(v)), must(GroupKeyFrom(v)), must(ObjectBody(v)), must(SelectorLiteral(v)), ValueOf("v", v).Type(), encoded}
+	}
+	for _, v := range []any{uuid.UUID(plain), otheruuid.UUID(plain)} {
+		require.Equal(t, results(plain), results(v))
+		require.Zero(t, testing.AllocsPerRun(10, func() { _, _ = IDFrom(v) }))
+	}
+
+	type digest [16]byte
+	for _, v := range append(otheruuid.Others(), [16]byte{}, digest{}) {
+		require.ErrorContains(t, errOf(IDFrom(v)), "want string, uint64")
+		m := &amqp.Message{Properties: &amqp.MessageProperties{CorrelationID: v}}
+		require.Error(t, errOf(Producer{}.Prepare(m, sentAt())), "%#v", v)
 	}
 }
