@@ -110,12 +110,18 @@ func (o *OpenConsumer) attach(ctx context.Context, l Link, options *amqp.Receive
 	if err != nil {
 		return err
 	}
-	refused := func(filter string) bool { return o.Receiver.LinkSourceFilterValue(filter) == nil } // [amqp 3.5.1]
+	// The peer states the filters that it applies [amqp 3.5.1]. For an existing subscription, Broker-J states the stored
+	// filters, under the keys that their creator chose. go-amqp can look up a key, but cannot list them.
+	stated := o.Receiver.LinkSourceFilterValue
+	notAccepted := "not accepted by the peer"
+	if o.durable {
+		notAccepted += "; if another client created the subscription with this filter, removing the filter deletes its backlog"
+	}
 	switch address := o.Receiver.Address(); {
-	case l.Selector != "" && refused(filterSelector):
-		return refuse("filter", filterSelector, "not accepted by the peer")
-	case l.NoLocal && refused(filterNoLocal):
-		return refuse("filter", filterNoLocal, "not accepted by the peer")
+	case l.Selector != "" && stated(filterSelector) == nil && stated(filterSelectorName) != l.Selector && stated(filterSelectorProton) != l.Selector:
+		return refuse("filter", filterSelector, notAccepted)
+	case l.NoLocal && stated(filterNoLocal) == nil && stated(filterNoLocalName) == nil:
+		return refuse("filter", filterNoLocal, notAccepted)
 	case l.Dynamic && address == "":
 		return refuse("consumer", kind.String(), noAddress)
 	case l.Dynamic:

@@ -66,6 +66,8 @@ const (
 	filterNoLocalName  = "apache.org:no-local-filter:list"
 	filterNoLocalValue = "NoLocalFilter{}"
 
+	filterSelectorProton = "selector" // the key that Qpid Proton uses; go-amqp uses filterSelectorName
+
 	// The link name of a shared subscription is its name, |, one of these, and a number.
 	suffixGlobal         = "global"
 	suffixVolatile       = "volatile"

@@ -100,6 +100,7 @@ type Answer struct {
 	Silence bool   // do not answer
 
 	Description string // of the error with which it refuses
+	Filters     []byte // if not nil, the encoded filter-set to state instead of the link's
 
 	PlainTarget    bool // take a coordinator for an ordinary target
 	RefuseSilently bool // refuse with a null terminus and a detach without an error

@@ -60,7 +60,7 @@ func (l *link) accept() {
 		l.Address = fmt.Sprintf("temp-%s-%d", kind, b.made)
 	}
 	l.conn.links[l.Link] = l
-	l.Accept(protocol.Answer{NoEcho: answer.NoEcho, PlainTarget: answer.PlainTarget, Mixed: answer.Mixed, MaxMessage: answer.MaxMessage})
+	l.Accept(protocol.Answer{NoEcho: answer.NoEcho, PlainTarget: answer.PlainTarget, Mixed: answer.Mixed, MaxMessage: answer.MaxMessage, Filters: answer.Filters})
 	if l.Receiver {
 		l.from = l.conn.source(l.Attach)
 		l.from.links = append(l.from.links, l)

@@ -73,10 +73,11 @@ func (c *Conn) newLink(channel uint16, encoded []byte, fields [][]byte) *Link {
 
 // An Answer says how the answer to an attach differs from what the client has asked for.
 type Answer struct {
-	NoEcho      bool // omit the filters
-	PlainTarget bool // take a coordinator for an ordinary target
-	Mixed       bool // state the sender settle mode mixed
-	MaxMessage  int  // announce this max-message-size
+	NoEcho      bool   // omit the filters
+	PlainTarget bool   // take a coordinator for an ordinary target
+	Mixed       bool   // state the sender settle mode mixed
+	MaxMessage  int    // announce this max-message-size
+	Filters     []byte // if not nil, the encoded filter-set to state instead of the link's
 }
 
 // Accept answers the attach. Set the Address of a dynamic node first.
@@ -85,7 +86,10 @@ func (l *Link) Accept(a Answer) {
 	if l.Address != "" {
 		address = wire.AppendString(nil, l.Address)
 	}
-	if !a.NoEcho {
+	switch {
+	case a.Filters != nil:
+		filter = a.Filters
+	case !a.NoEcho:
 		filter = at(l.terminus, 7)
 	}
 	source, target, mode := composite(describesSource), composite(describesTarget, address), at(l.fields, 3)
