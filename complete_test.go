@@ -248,6 +248,8 @@ func TestCompleteErrors(t *testing.T) {
 			amqp.Message{Header: second, Annotations: delayed, Properties: &amqp.MessageProperties{AbsoluteExpiryTime: afterSend(5000)}}},
 		{"needs a timestamp", Producer{NoTimestamp: true}, amqp.Message{Annotations: amqp.Annotations{AnnotationDeliveryDelay: 5}}},
 		{"want an integer", Producer{}, amqp.Message{Annotations: amqp.Annotations{AnnotationDeliveryTime: "soon"}}},
+		{"AMQ_SCHEDULED_DELAY: conflicts with the delay in x-opt-delivery-time", Producer{DeliveryDelay: time.Hour},
+			amqp.Message{ApplicationProperties: map[string]any{propertyScheduledDelay: 5}}},
 		{"negative", Producer{}, amqp.Message{Header: &amqp.MessageHeader{TTL: -1}}},
 		{"message-id of type int", Producer{}, amqp.Message{Properties: &amqp.MessageProperties{MessageID: 1}}},
 		{"not valid UTF-8", Producer{}, amqp.Message{Properties: &amqp.MessageProperties{To: &invalidText}}},

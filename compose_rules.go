@@ -202,9 +202,14 @@ func (b *Body) checkUnmixed() error {
 // in another form.
 func (s *Stamp) checkScheduled() error {
 	if s.DeliveryDelay > 0 && s.Peer.Delay != DelayProperty {
-		return &ValueError{What: "property", Value: quote(propertyScheduledDelay), Err: fmt.Errorf("conflicts with the delay in %v", s.Peer.Delay)}
+		return &ValueError{What: "property", Value: quote(propertyScheduledDelay), Err: errDelayConflict(s.Peer.Delay)}
 	}
 	return nil
+}
+
+// errDelayConflict returns the reason to refuse an AMQ_SCHEDULED_DELAY beside a delay in another form.
+func errDelayConflict(form DelayForm) error {
+	return fmt.Errorf("conflicts with the delay in %v", form)
 }
 
 // delayAnnotations returns all delay annotations: this one, and the others with nil, which removes
