@@ -8,7 +8,7 @@ import (
 )
 
 // A Message holds what an application sets on a message, for [Editor.Append] to encode without an
-// *amqp.Message. The zero Message is empty.
+// *amqp.Message. The zero Message is an empty BytesMessage.
 type Message struct {
 	CorrelationID  ID          // JMSCorrelationID
 	ReplyTo        Destination // JMSReplyTo

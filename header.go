@@ -13,6 +13,9 @@ import (
 
 // An Opt is an optional value. The zero Opt is unset, which differs from every value, including T's
 // zero.
+//
+// In a database query, pass the result of [Opt.Or] or [Opt.Get], never the Opt. The driver pgx silently stores an
+// unset Opt as the text "unset", and a JSON document as one quoted string.
 type Opt[T comparable] struct {
 	v  T
 	ok bool
@@ -183,7 +186,7 @@ func (h Header) JMSDeliveryMode(nodeDefault DeliveryMode) DeliveryMode { return 
 // JMSPriority returns the priority as JMS reads it: 4 if unset, and at most 9 [jms 3.4.10].
 func (h Header) JMSPriority() int { return min(int(h.Priority.Or(DefaultPriority)), 9) }
 
-// JMSRedelivered reports whether the message was delivered before [jms 3.4.7].
+// JMSRedelivered reports whether the delivery count is above 0 [jms 3.4.7].
 func (h Header) JMSRedelivered() bool { return h.DeliveryCount.Or(0) > 0 }
 
 // JMSXDeliveryCount returns the number of deliveries, including this one, at most 2^31-1 [jms
