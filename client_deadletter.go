@@ -49,6 +49,7 @@ func (s *consumption) afterFailedCopy(ctx context.Context) (next string, willRet
 
 // sendDeadLetter sends a message's copy once. The time limit lets a full queue be logged, and frees the handler; see
 // asideQueue. A copy that needs longer, such as a huge one on a slow link, is sent again and again, but nothing is lost.
+// Copies that share the link, whether first tries or retries, count toward each other's time.
 func (s *consumption) sendDeadLetter(ctx context.Context, d *work) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()

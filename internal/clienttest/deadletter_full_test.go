@@ -52,6 +52,16 @@ func TestFullDeadLetterQueue(t *testing.T) {
 	afterRoom := func(then func(*fullScene)) func(*fullScene) {
 		return func(s *fullScene) { s.makeRoom(); s.until(s.hasLetter); s.pass(time.Second); then(s) }
 	}
+	movesAll := func(s *fullScene) { // one letter may be in its backoff, and wait for a second call
+		s.makeRoom()
+		require.Less(s.t, s.until(func() bool { return len(s.letters()) == len(s.poisonTexts) }), 2*s.handle)
+	}
+	oneMoves := func(s *fullScene) { // the next copy blocks a handler once more
+		s.broker.Grant("dead", 1)
+		s.pass(3 * time.Minute)
+		require.Len(s.t, s.letters(), 1)
+		require.Greater(s.t, s.Status().Consumers[0].Handled, int64(25+140))
+	}
 	briefly := func(s *fullScene) { // the queue has room for one message at a time, and another sender wants it too
 		go func() {
 			for !s.hasLetter() {
@@ -61,17 +71,20 @@ func TestFullDeadLetterQueue(t *testing.T) {
 		require.Less(s.t, s.until(func() bool { s.broker.Grant("dead", 1); return s.hasLetter() }), 15*time.Second)
 	}
 	withRigs(t, map[string]fullCase{
-		"two poison messages":  {backlog: 400, poison: firstFew(2), full: 61 * time.Second, passed: 398},
-		"1% poison":            {backlog: 12_000, poison: oneIn(100), handle: 5 * ms, full: time.Hour, passed: 10_000, drainsWithin: 13 * time.Second},
-		"a Backoff of 0":       {options: options{Backoff: func(int) time.Duration { return 0 }}, backlog: 4, poison: firstFew(2), passed: 2},
-		"credit for one":       {backlog: 1, poison: firstFew(1), then: briefly},
-		"busy handlers":        {options: options{Handlers: 3}, backlog: 600, poison: oneIn(50), handle: 701 * ms, listen: 53 * ms, passed: 588},
-		"slow handlers":        {backlog: 8, poison: firstFew(4), handle: 2 * time.Minute, full: 5 * time.Minute, passed: 1, drainsWithin: 8 * time.Minute},
-		"all groups are stuck": {backlog: 600, groups: 2, poison: firstFew(2), stalled: true},
-		"some groups are free": {backlog: 200, groups: 5, poison: firstFew(2), listen: ms, passed: 120},
-		"a job with a Limit":   {options: options{Limit: 30}, backlog: 30, poison: oneIn(10), passed: 27, stalled: true},
-		"a job until empty":    {options: options{UntilEmpty: true}, backlog: 30, poison: oneIn(10), listen: ms, passed: 27},
-		"batches":              {options: options{Batch: 10}, backlog: 500, groups: 50, poison: oneIn(97), listen: ms, passed: 100, then: cut},
+		"two poison messages":    {backlog: 400, poison: firstFew(2), full: 61 * time.Second, passed: 398},
+		"1% poison":              {backlog: 12_000, poison: oneIn(100), handle: 5 * ms, full: time.Hour, passed: 10_000, drainsWithin: 13 * time.Second},
+		"a Backoff of 0":         {options: options{Backoff: func(int) time.Duration { return 0 }}, backlog: 4, poison: firstFew(2), passed: 2},
+		"credit for one":         {backlog: 1, poison: firstFew(1), then: briefly},
+		"room for one letter":    {backlog: 1000, poison: firstFew(3), handle: time.Second, full: 2 * time.Minute, passed: 25, then: oneMoves, drainsWithin: time.Hour},
+		"busy handlers":          {options: options{Handlers: 3}, backlog: 600, poison: oneIn(50), handle: 701 * ms, listen: 53 * ms, passed: 588},
+		"slow handlers":          {backlog: 8, poison: firstFew(4), handle: 2 * time.Minute, full: 5 * time.Minute, passed: 1, drainsWithin: 8 * time.Minute},
+		"all groups are stuck":   {backlog: 600, groups: 2, poison: firstFew(2), stalled: true},
+		"some groups are free":   {backlog: 200, groups: 5, poison: firstFew(2), listen: ms, passed: 120},
+		"a job with a Limit":     {options: options{Limit: 30}, backlog: 30, poison: oneIn(10), passed: 27, stalled: true},
+		"a job until empty":      {options: options{UntilEmpty: true}, backlog: 30, poison: oneIn(10), listen: ms, passed: 27},
+		"batches":                {options: options{Batch: 10}, backlog: 500, groups: 50, poison: oneIn(97), listen: ms, passed: 400, then: cut},
+		"batches with 1% poison": {options: options{Batch: 100}, backlog: 2000, poison: oneIn(100), full: 11 * time.Minute, passed: 1980},
+		"letters go before a slow handler's next call": {backlog: 20, poison: firstFew(10), handle: 2 * time.Minute, listen: ms, then: movesAll, drainsWithin: time.Hour},
 
 		"a cut":                        {backlog: 30, poison: oneIn(10), passed: 27, then: cut},
 		"a stop":                       {backlog: 400, poison: oneIn(10), full: 21 * time.Minute, passed: 360, then: restart},
