@@ -65,6 +65,7 @@ type queueRecord struct {
 type jobRecord struct {
 	running       map[string]*message // by group
 	lastSucceeded map[*message]bool   // in the last run of its handler
+	busy          int                 // calls of its handler that have not returned
 	finished      int                 // runs of its handler, for each message of a batch
 	settled       int                 // messages that have left their queue by it
 	confirmed     bool                // the broker has said that it has nothing for it

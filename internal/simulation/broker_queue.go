@@ -20,6 +20,7 @@ type queue struct {
 	bytes       int             // of the entries
 	uncommitted map[*client]int // bytes
 	deleted     bool
+	blocked     bool // a fault makes it act as a full queue
 
 	senders   []*sender
 	held      []*arrival // transfers that wait for room

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"slices"
+	"time"
 
 	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
 )
@@ -36,7 +37,26 @@ func (s *sender) leave() {
 
 // isFull reports whether the queue has no room, without the uncommitted messages of a Client, which may be nil.
 func (q *queue) isFull(without *client) bool {
-	return q.kind == full || q.limit > 0 && q.taken(without) >= q.limit
+	return q.kind == full || q.blocked || q.limit > 0 && q.taken(without) >= q.limit
+}
+
+// block stops the senders of the queue for a time.
+func (q *queue) block(lasts time.Duration) {
+	q.blocked = true
+	q.regulate()
+	q.after(lasts, func() {
+		q.event("", "%s takes messages again", q.name)
+		q.blocked = false
+		q.serve()
+	})
+}
+
+// whenFull returns how the queue stops its senders. A blocked queue makes them wait on every product.
+func (q *queue) whenFull() whenFull {
+	if q.blocked && q.quirks.whenFull == rejects {
+		return withholdsCredit
+	}
+	return q.quirks.whenFull
 }
 
 // taken returns the bytes that take room in the queue; see isFull.
@@ -67,11 +87,11 @@ func (q *queue) regulate() {
 		q.noteCrowding(q)
 	}
 	for _, s := range q.senders {
-		stops := q.isFull(nil) && (q.quirks.whenFull == withholdsCredit || q.quirks.whenFull == takesBackCredit)
+		stops := q.isFull(nil) && (q.whenFull() == withholdsCredit || q.whenFull() == takesBackCredit)
 		switch credit := s.link.Credit(); {
 		case !stops && credit <= q.credit/2:
 			s.link.Grant(q.credit)
-		case stops && credit > 0 && q.quirks.whenFull == takesBackCredit:
+		case stops && credit > 0 && q.whenFull() == takesBackCredit:
 			s.link.Grant(0)
 		}
 	}
@@ -102,9 +122,9 @@ func (s *sender) take(t protocol.Transfer) {
 		a.refuse("amqp:resource-limit-exceeded")
 	case q.kind == unstorable && !a.isTransacted():
 		a.refuse("amqp:internal-error")
-	case q.isFull(nil) && q.quirks.whenFull == rejects:
+	case q.isFull(nil) && q.whenFull() == rejects:
 		a.refuse("amqp:resource-limit-exceeded")
-	case (q.isFull(nil) || len(q.held) > 0) && q.quirks.whenFull == holdsTransfers:
+	case (q.isFull(nil) || len(q.held) > 0) && q.whenFull() == holdsTransfers:
 		q.event(e.label, "%s waits for room in %s", e.label, q.name)
 		q.held = append(q.held, a)
 	default:

@@ -2,7 +2,7 @@ package simulation
 
 import "fmt"
 
-// A rule is one of the five things that the judge checks. Each has a file judge_*.go, and the first has two.
+// A rule is one of the five things that the judge checks. Each has one or more files judge_*.go.
 type rule string
 
 const (

@@ -58,10 +58,15 @@ func (w *world) isSlow() bool {
 
 // unfinished describes some work that has not ended, and returns a message of it or nil.
 func (w *world) unfinished() (what string, _ *message) {
+	if w.queues[deadLetters].blocked {
+		return "the dead-letter queue is blocked", nil
+	}
 	for _, c := range w.clients {
 		switch {
 		case c.gone:
 			continue
+		case w.now() < c.start:
+			return c.name + " has not started", nil
 		case c.ending != stays:
 			return c.name + " has not stopped", nil
 		case c.callsLeft > 0:

@@ -10,6 +10,7 @@ func (w *world) judgeStart(j *job, batch []*message) {
 			w.fail(groupsInOrder, m, "%s starts %s while %s of its group runs", j.name, m.label, other.label)
 		}
 	}
+	j.busy++
 	for _, m := range batch {
 		j.running[m.group] = m
 		m.runs++
@@ -19,6 +20,7 @@ func (w *world) judgeStart(j *job, batch []*message) {
 
 // judgeFinish notes the result of a handler. Outside a transaction, that is when a message takes effect.
 func (w *world) judgeFinish(j *job, batch []*message, err error) {
+	j.busy--
 	for _, m := range batch {
 		w.event(m.label, "the handler of %s returns %v for %s (group %q)", j.name, err, m.label, m.group)
 		delete(j.running, m.group)

@@ -51,6 +51,8 @@ func (w *world) judgeSettled(j *job, r result) {
 		w.fail(verdictsAreTrue, r.message, "Settled says that %s is handled, but no handler has succeeded", r.label)
 	case r.kind == wasHandled && j.from.transacted && !r.left && !w.allows(commitMissesInputs, r.missed() > 0):
 		w.fail(verdictsAreTrue, r.message, "Settled says that %s is handled before that is committed", r.label)
+	case r.kind == wasGivenUp && !j.from.transacted && j.busy >= j.handlers:
+		w.fail(verdictsAreTrue, r.message, "Settled is called for %s while all %d handlers of %s are running", r.label, j.handlers, j.name)
 	}
 }
 

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,31 +26,35 @@ func (c *client) dial(context.Context, string, string) (net.Conn, error) {
 // passed counts a frame that has arrived, and lets the faults strike that have waited for it.
 func (s *socket) passed(f protocol.Frame) {
 	c := s.client
-	if len(c.faults) == 0 || s.failed || f.Name() == "" {
+	if len(c.faults) == 0 || s.failed {
 		return
 	}
+	name := cmp.Or(f.Name(), heartbeat)
 	c.faults = slices.DeleteFunc(c.faults, func(next *fault) bool {
-		if s.now() < next.at || next.after != "" && next.after != f.Name() {
+		if s.now() < next.at || next.after != name && (next.after != "" || name == heartbeat) {
 			return false
 		}
 		next.frames--
 		if next.frames >= 0 {
 			return false
 		}
-		s.event("", "FAULT on %s after a %s: %s for %v", s.name, f.Name(), next.kind, next.lasts)
+		s.event("", "FAULT on %s after a %s: %s for %v", s.name, name, next.kind, next.lasts)
 		s.strike(next)
 		return true
 	})
 }
 
 func (s *socket) strike(f *fault) {
-	if f.kind != alarm { // for which calls wait
+	if f.kind != alarm && f.kind != blockedLetters { // neither makes a call fail
 		s.client.disturb(f.lasts)
 	}
 	s.upset(s.now() + f.lasts)
 	switch f.kind {
 	case alarm:
 		s.raiseAlarm(f.lasts)
+	case blockedLetters:
+		s.queues[deadLetters].block(f.lasts)
+		s.watchStarving(s.now()+f.lasts, nil)
 	case closedReceiver, closedSender:
 		s.far.closeLink(f.kind == closedReceiver)
 	case stallUp:

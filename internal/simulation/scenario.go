@@ -151,10 +151,13 @@ type fault struct {
 	kind   faultKind
 	client *clientPlan
 	at     time.Duration
-	after  string // the performative of the frame, or "" for any
+	after  string // the performative of the frame, "" for any performative, or heartbeat
 	frames int    // of that kind which pass first, from that time on
 	lasts  time.Duration
 }
+
+// heartbeat names an empty frame. A fault that waits for a heartbeat can strike an idle connection.
+const heartbeat = "heartbeat"
 
 // A faultKind says what a fault does, and what it lasts for.
 type faultKind string
@@ -171,6 +174,7 @@ const (
 	alarm          faultKind = "alarm" // it takes no transfer of any Client
 	closedReceiver faultKind = "close of a receiver"
 	closedSender   faultKind = "close of a sender"
+	blockedLetters faultKind = "block of the dead-letter queue"
 )
 
 // isConsumed reports whether the Clients can empty a queue.

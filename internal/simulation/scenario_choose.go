@@ -41,6 +41,7 @@ func choose(seed int) *scenario {
 	c.chooseWrapping()
 	c.chooseLimits()
 	c.chooseBrokerFaults()
+	c.chooseBlockedLetters()
 	c.chance = c.dice
 	return &c.scenario
 }

@@ -1,6 +1,9 @@
 package simulation
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // fault plans when a fault strikes, and whom.
 func (c *chooser) fault() fault {
@@ -43,6 +46,47 @@ func (c *chooser) chooseBrokerFaults() {
 			f := c.fault()
 			f.kind, f.lasts = alarm, c.during(10*time.Millisecond, 90*time.Second)
 			c.faults = append(c.faults, f)
+		}
+	}
+}
+
+// chooseBlockedLetters blocks the dead-letter queue for minutes, and adds poison messages for it.
+func (c *chooser) chooseBlockedLetters() {
+	if !slices.ContainsFunc(c.inputs, func(q *queuePlan) bool { return q.deadLetter }) || !c.oneIn(4) {
+		return
+	}
+	rarity := c.between(2, 12)
+	if c.load == long {
+		rarity *= 20
+	}
+	for _, m := range c.messages {
+		if slices.Contains(c.inputs, m.to) && m.to.deadLetter && c.oneIn(rarity) {
+			m.poison = true
+		}
+	}
+	block := c.fault()
+	if !c.oneIn(3) { // before any sender has credit
+		block = fault{client: c.clients[0]}
+	}
+	block.kind, block.lasts = blockedLetters, c.during(3*copyLimit, 12*copyLimit)
+	c.postponeInto(block)
+	c.faults = append(c.faults, block)
+}
+
+// postponeInto moves some starts, stops and faults into a long fault. Most would otherwise come in its first seconds.
+func (c *chooser) postponeInto(long fault) {
+	from, delay := c.within(c.within(c.span)), c.within(long.lasts)
+	for _, p := range c.clients {
+		if p.start > from {
+			p.start += delay
+		}
+		if p.stop > from {
+			p.stop += delay
+		}
+	}
+	for i := range c.faults {
+		if f := &c.faults[i]; c.oneIn(2) {
+			f.at, f.after, f.frames = long.at+c.within(long.lasts), heartbeat, 0
 		}
 	}
 }

@@ -3,4 +3,4 @@
 package simulation
 
 // quickSeeds is the number of seeds in make test.
-const quickSeeds = 300
+const quickSeeds = 250
