@@ -110,17 +110,14 @@ func (o *OpenConsumer) attach(ctx context.Context, l Link, options *amqp.Receive
 	if err != nil {
 		return err
 	}
-	// The peer states the filters that it applies [amqp 3.5.1]. For an existing subscription, Broker-J states the stored
-	// filters, under the keys that their creator chose. go-amqp can look up a key, but cannot list them.
-	stated := o.Receiver.LinkSourceFilterValue
 	notAccepted := "not accepted by the peer"
 	if o.durable {
 		notAccepted += "; if another client created the subscription with this filter, removing the filter deletes its backlog"
 	}
 	switch address := o.Receiver.Address(); {
-	case l.Selector != "" && stated(filterSelector) == nil && stated(filterSelectorName) != l.Selector && stated(filterSelectorProton) != l.Selector:
+	case l.Selector != "" && !o.hasSelector(l.Selector):
 		return refuse("filter", filterSelector, notAccepted)
-	case l.NoLocal && stated(filterNoLocal) == nil && stated(filterNoLocalName) == nil:
+	case l.NoLocal && !o.hasNoLocal():
 		return refuse("filter", filterNoLocal, notAccepted)
 	case l.Dynamic && address == "":
 		return refuse("consumer", kind.String(), noAddress)
@@ -128,6 +125,19 @@ func (o *OpenConsumer) attach(ctx context.Context, l Link, options *amqp.Receive
 		o.Destination = Destination{Kind: kind, Name: address, Address: address}
 	}
 	return nil
+}
+
+// hasSelector reports whether the peer's attach states the selector [amqp 3.5.1]. For an existing subscription, Broker-J
+// states the stored filters, under the keys that their creator chose. go-amqp can look up a key, but cannot list them.
+func (o *OpenConsumer) hasSelector(text string) bool {
+	stated := o.Receiver.LinkSourceFilterValue
+	return stated(filterSelector) != nil || stated(filterSelectorName) == text || stated(filterSelectorProton) == text
+}
+
+// hasNoLocal is like hasSelector, for the no-local filter.
+func (o *OpenConsumer) hasNoLocal() bool {
+	stated := o.Receiver.LinkSourceFilterValue
+	return stated(filterNoLocal) != nil || stated(filterNoLocalName) != nil
 }
 
 // Leave stops the consumer. It keeps a durable subscription and deletes a temporary destination,

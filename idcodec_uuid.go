@@ -16,11 +16,11 @@ func isUUID(t reflect.Type) bool {
 
 // asUUID converts a uuid.UUID without allocating. It reports false for other values, including an amqp.UUID.
 func asUUID(v any) (u amqp.UUID, ok bool) {
+	if usual, ok := v.(uuid.UUID); ok { // several times as fast as reflection
+		return amqp.UUID(usual), true
+	}
 	if !isUUID(reflect.TypeOf(v)) {
 		return u, false
-	}
-	if usual, ok := v.(uuid.UUID); ok { // ten times as fast as the loop
-		return amqp.UUID(usual), true
 	}
 	array := reflect.ValueOf(v)
 	for i := range u {
