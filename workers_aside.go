@@ -1,6 +1,9 @@
 package amqpjms
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // An asideQueue retries blocked dead-letter copies without occupying a handler. The run's lock guards it.
 //
@@ -29,7 +32,6 @@ func (q *asideQueue) takes(t *task) bool { return q != nil && t.part[0].blocked 
 
 // add queues a paused task whose retry is due.
 func (q *asideQueue) add(t *task) {
-	q.run.queue.keepFirst(t)
 	q.tasks = append(q.tasks, t)
 	if q.senders < q.run.Handlers {
 		q.senders++
@@ -45,6 +47,10 @@ func (q *asideQueue) retryAll() {
 	for len(q.tasks) > 0 && !r.isEnding() {
 		t := q.tasks[0]
 		q.tasks = slices.Delete(q.tasks, 0, 1)
+		t.since = time.Time{}
+		if hasHandler {
+			t.since = time.Now()
+		}
 		copied := q.send(t)
 		switch {
 		case copied && !hasHandler:

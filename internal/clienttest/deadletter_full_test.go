@@ -37,7 +37,7 @@ func firstFew(n int) func(int) bool { return func(i int) bool { return i < n } }
 func oneIn(n int) func(int) bool    { return func(i int) bool { return i%n == 1 } }
 
 // In each case, every message is handled or dead-lettered once, groups stay in order, and no more callbacks run at once
-// than Handlers allows. Busy never shows a copy's wait for its turn, and no stop counts as a failed delivery.
+// than Handlers allows. Busy never shows a copy's wait for its turn. If a handler outlasts Grace, a letter is still released.
 func TestFullDeadLetterQueue(t *testing.T) {
 	type options = amqpjms.ConsumeOptions
 	const ms = time.Millisecond
@@ -58,7 +58,10 @@ func TestFullDeadLetterQueue(t *testing.T) {
 	}
 	oneMoves := func(s *fullScene) { // the next copy blocks a handler once more
 		s.broker.Grant("dead", 1)
-		s.pass(3 * time.Minute)
+		s.until(s.hasLetter)
+		s.pass(20 * time.Second)
+		require.Greater(s.t, s.Status().Consumers[0].Busy, 15*time.Second)
+		s.pass(160 * time.Second)
 		require.Len(s.t, s.letters(), 1)
 		require.Greater(s.t, s.Status().Consumers[0].Handled, int64(25+140))
 	}
@@ -84,19 +87,21 @@ func TestFullDeadLetterQueue(t *testing.T) {
 		"a job until empty":      {options: options{UntilEmpty: true}, backlog: 30, poison: oneIn(10), listen: ms, passed: 27},
 		"batches":                {options: options{Batch: 10}, backlog: 500, groups: 50, poison: oneIn(97), listen: ms, passed: 400, then: cut},
 		"batches with 1% poison": {options: options{Batch: 100}, backlog: 2000, poison: oneIn(100), full: 11 * time.Minute, passed: 1980},
+		"a batch's rest does not wait for Backoff": {options: options{Batch: 100, Backoff: func(int) time.Duration { return 5 * time.Minute }},
+			backlog: 100, poison: oneIn(40), full: 100 * time.Second, passed: 97, drainsWithin: 5 * time.Minute},
 		"letters go before a slow handler's next call": {backlog: 20, poison: firstFew(10), handle: 2 * time.Minute, listen: ms, then: movesAll, drainsWithin: time.Hour},
 
-		"a cut":                        {backlog: 30, poison: oneIn(10), passed: 27, then: cut},
-		"a stop":                       {backlog: 400, poison: oneIn(10), full: 21 * time.Minute, passed: 360, then: restart},
-		"stops of Classic's model":     {product: "ActiveMQ", backlog: 600, groups: 5, poison: firstFew(5), stalled: true, then: restartBehind},
-		"the same with slow handlers":  {product: "ActiveMQ", backlog: 100, groups: 5, poison: firstFew(2), handle: 29 * time.Second, passed: 15, then: restartBehind, drainsWithin: time.Hour},
-		"a stop with room and Settled": {backlog: 20, poison: firstFew(20), listen: 3 * time.Second, full: 11 * time.Minute, then: afterRoom(restart), drainsWithin: time.Minute},
-		"a pre-settled stop with room": {preSettled: true, backlog: 20, poison: oneIn(4), passed: 15, then: func(s *fullScene) { time.AfterFunc(5*time.Second, s.makeRoom); s.restart() }},
+		"a dropped connection":          {backlog: 30, poison: oneIn(10), passed: 27, then: cut},
+		"a stop":                        {backlog: 400, poison: oneIn(10), full: 21 * time.Minute, passed: 360, then: restart},
+		"Classic's stops":               {product: "ActiveMQ", backlog: 600, groups: 5, poison: firstFew(5), stalled: true, then: restartBehind},
+		"Classic's stops, slow handler": {product: "ActiveMQ", backlog: 100, groups: 5, poison: firstFew(2), handle: 29 * time.Second, passed: 15, then: restartBehind, drainsWithin: time.Hour},
+		"a stop with room and Settled":  {backlog: 20, poison: firstFew(20), listen: 3 * time.Second, full: 11 * time.Minute, then: afterRoom(restart), drainsWithin: time.Minute},
+		"a pre-settled stop with room":  {preSettled: true, backlog: 20, poison: oneIn(4), passed: 15, then: func(s *fullScene) { time.AfterFunc(5*time.Second, s.makeRoom); s.restart() }},
 
 		// The letter's call of Settled waits for a slow handler, but its acceptance must not.
-		"a cut after the copy":      {backlog: 3, poison: firstFew(1), handle: 50 * time.Second, listen: ms, full: 45 * time.Second, then: afterRoom(cut), drainsWithin: 3 * time.Minute},
-		"an overrun after the copy": {backlog: 3, poison: firstFew(1), handle: 90 * time.Second, listen: ms, full: 45 * time.Second, then: afterRoom(restart), drainsWithin: 4 * time.Minute, overruns: 1},
-		"an overrun before it":      {backlog: 3, poison: firstFew(1), handle: 3 * time.Minute, full: 4 * time.Minute, passed: 1, then: restart, drainsWithin: 4 * time.Minute, overruns: 1},
+		"a drop after the copy":      {backlog: 3, poison: firstFew(1), handle: 50 * time.Second, listen: ms, full: 45 * time.Second, then: afterRoom(cut), drainsWithin: 3 * time.Minute},
+		"an overrun after the copy":  {backlog: 3, poison: firstFew(1), handle: 90 * time.Second, listen: ms, full: 45 * time.Second, then: afterRoom(restart), drainsWithin: 4 * time.Minute, overruns: 1},
+		"an overrun before the copy": {backlog: 3, poison: firstFew(1), handle: 3 * time.Minute, full: 4 * time.Minute, passed: 1, then: restart, drainsWithin: 4 * time.Minute, overruns: 1},
 	}, func(t *testing.T, g *rig, c fullCase) {
 		s := newFullScene(g, c)
 		s.start()
