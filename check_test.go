@@ -23,6 +23,8 @@ func TestCheck(t *testing.T) {
 		header = `00 53 70 c0 02 01 41`
 		kind   = `00 53 72 c1 17 02 a3 12 "x-opt-jms-msg-type" 51 05`
 		body   = `00 53 77 a1 01 "a"`
+
+		notData = "body: Azure Service Bus: not data: the Java SDK's getBody throws, the Go SDK's Body is nil"
 	)
 	for _, row := range []struct {
 		rule string
@@ -207,7 +209,7 @@ func TestCheck(t *testing.T) {
 		{"map with a ulong key", Artemis(), header + `00 53 72 c1 17 02 a3 12 "x-opt-jms-msg-type" 51 02 00 53 77 c1 05 02 54 01 54 01`, []string{
 			"body: Qpid JMS: the value of a key that is not a string cannot be read",
 		}},
-		{"not data", ServiceBus(), `00 53 70 c0 05 03 41 40 52 05` + body, []string{"body: Azure Service Bus: not data: the Java SDK's getBody throws, the Go SDK's Body is nil"}},
+		{"not data", ServiceBus(), `00 53 70 c0 05 03 41 40 52 05` + body, []string{notData}},
 		{"no problems without ttl", ServiceBus(), header + `00 53 72 c1 17 02 a3 12 "x-opt-jms-msg-type" 51 03 00 53 75 a0 00`, nil},
 
 		// Missing or misplaced parts.
@@ -303,6 +305,11 @@ func TestCheck(t *testing.T) {
 
 		// Values that end the link of a go-amqp receiver.
 		{"a char", Artemis(), header + `00 53 77 73 00000041`, []string{"body: go-amqp: char: ends the link"}},
+		{"a char", ServiceBus(), header + `00 53 77 73 00000030`, []string{notData,
+			"body: go-amqp: char: ends the link", "body: Azure Service Bus: char: the Go and Python SDKs get no message"}},
+		{"a decimal128", ServiceBus(), header + `00 53 77 94 30400000000000000000000000000001`, []string{notData,
+			"body: go-amqp: decimal128: ends the link", "body: Azure Service Bus: decimal128: the Go and Python SDKs get no message"}},
+		{"a decimal64", ServiceBus(), header + `00 53 77 84 31c0000000000001`, []string{notData, "body: go-amqp: decimal64: ends the link"}},
 		{"char in a nested map", Artemis(), header + `00 53 72 c1 17 02 a3 12 "x-opt-jms-msg-type" 51 04 00 53 76 c0 0c 01 c1 09 02 a1 01 "c" 73 00000041`, []string{
 			"body: Qpid JMS: map in a stream cannot be read", "body: go-amqp: char: ends the link"}},
 		{"decimal property", Artemis(), header + `00 53 74 c1 0d 02 a1 01 "d" 84 0000000000000000` + body, []string{

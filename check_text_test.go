@@ -13,16 +13,18 @@ import (
 func TestCheckFindsInvalidUTF8Anywhere(t *testing.T) {
 	// Each value contains a six-byte string: either valid text, or an emoji as Classic forwards it from OpenWire.
 	for name, value := range map[string]string{
-		"string":          `a1 06 TEXT`,
-		"long string":     `b1 00000006 TEXT`,
-		"list":            `c0 0a 02 45 a1 06 TEXT`,
-		"long list":       `d0 0000000c 00000001 a1 06 TEXT`,
-		"map key":         `c1 0a 02 a1 06 TEXT 40`,
-		"array":           `e0 0b 02 a1 01 61 06 TEXT`,
-		"array of lists":  `e0 0c 01 c0 09 01 a1 06 TEXT`,
-		"described":       `00 53 01 a1 06 TEXT`,
-		"descriptor":      `00 a1 06 TEXT 40`,
-		"described array": `e0 0c 01 00 53 01 a1 06 TEXT`,
+		"string":                    `a1 06 TEXT`,
+		"long string":               `b1 00000006 TEXT`,
+		"list":                      `c0 0a 02 45 a1 06 TEXT`,
+		"long list":                 `d0 0000000c 00000001 a1 06 TEXT`,
+		"map key":                   `c1 0a 02 a1 06 TEXT 40`,
+		"array":                     `e0 0b 02 a1 01 61 06 TEXT`,
+		"array of lists":            `e0 0c 01 c0 09 01 a1 06 TEXT`,
+		"described":                 `00 53 01 a1 06 TEXT`,
+		"descriptor":                `00 a1 06 TEXT 40`,
+		"described array":           `e0 0c 01 00 53 01 a1 06 TEXT`,
+		"array's descriptor":        `e0 0c 01 00 a1 06 TEXT 50 01`,
+		"array's second descriptor": `e0 0f 01 00 53 01 00 a1 06 TEXT 50 01`,
 	} {
 		size := len(encoded(t, strings.ReplaceAll(value, "TEXT", "000000000000")))
 		entry := fmt.Sprintf(`c1 %02x 02 %%s 03 "x-a" %s`, size+6, value)
@@ -58,6 +60,18 @@ func TestCheckFindsInvalidUTF8InIDsAndKeys(t *testing.T) {
 
 func TestCheckTakesAnyBytesInBinary(t *testing.T) {
 	assert.NotContains(t, fmt.Sprint(Check(encoded(t, `00 53 77 c0 06 01 a0 03 a1 01 ff`), BrokerJ())), "UTF-8")
+}
+
+func TestCheckDoesNotBlameTextForAMalformedArray(t *testing.T) {
+	for name, array := range map[string]string{
+		"no constructor":           `e0 01 01`,
+		"truncated descriptor":     `e0 05 01 00 a1 02 ff`,
+		"no type after descriptor": `e0 04 01 00 53 01`,
+	} {
+		problems := fmt.Sprint(Check(encoded(t, `00 53 77`+array), BrokerJ()))
+		assert.Contains(t, problems, "body: AMQP 1.0: ", name)
+		assert.NotContains(t, problems, "UTF-8", name)
+	}
 }
 
 // TestProtocols/classic/emoji… in internal/interop shows these cases on the broker.
