@@ -133,6 +133,7 @@ func TestCompleteKeepsPendingDelay(t *testing.T) {
 		{"long for a timestamp", ServiceBus(), 0, entries{enqueue: int64(sent + 50)}, nil, 0},
 		{"form that is ignored", Artemis(), 0, entries{enqueue: *afterSend(50)}, nil, 0},
 		{"property that is ignored", Artemis(), 0, entries{property: 50}, nil, 0},
+		{"property at a peer without delays", RabbitMQ(), 0, entries{property: 50}, nil, 0},
 		{"peer without delays", RabbitMQ(), 0, entries{at: int64(sent + 1)}, nil, 0},
 		{"unknown peer", Peer{}, 0, entries{in: 50}, nil, 0},
 	} {
@@ -251,6 +252,7 @@ func TestCompleteErrors(t *testing.T) {
 		{"AMQ_SCHEDULED_DELAY: conflicts with the delay in x-opt-delivery-time", Producer{DeliveryDelay: time.Hour},
 			amqp.Message{ApplicationProperties: map[string]any{propertyScheduledDelay: 5}}},
 		{"negative", Producer{}, amqp.Message{Header: &amqp.MessageHeader{TTL: -1}}},
+		{"absolute-expiry-time", Producer{}, amqp.Message{Properties: &amqp.MessageProperties{AbsoluteExpiryTime: Some(time.Unix(math.MaxInt64/100, 0)).pointer()}}},
 		{"message-id of type int", Producer{}, amqp.Message{Properties: &amqp.MessageProperties{MessageID: 1}}},
 		{"not valid UTF-8", Producer{}, amqp.Message{Properties: &amqp.MessageProperties{To: &invalidText}}},
 		{`application-properties "p"`, Producer{}, amqp.Message{ApplicationProperties: map[string]any{"p": time.Second}}},

@@ -360,6 +360,9 @@ func TestAppendAny(t *testing.T) {
 	b, err := appendAny(nil, "v", m.Value, 0)
 	require.NoError(t, err)
 	require.Equal(t, encoded(t, "c0 13 02 e0 05 03 50 010203 00 80 0000000000000100 41"), b)
+	require.Equal(t, encoded(t, "c0 03 02 40 41"), must(appendAny(nil, "v", []any{RawValue(nil), true}, 0)), "an empty RawValue is null")
+	wantValueError(t, errOf(appendAny(nil, "v", Described{amqp.Symbol("é"), true}, 0)), `amqpjms: v "é": not ASCII`)
+	wantValueError(t, errOf(appendAny(nil, "v", []map[any]any{{"k": "\xff"}}, 0)), `amqpjms: v "\xff": not valid UTF-8`)
 }
 
 func notNilList(v any) any {
@@ -785,6 +788,12 @@ func TestAppendAgreesWithPrepare(t *testing.T) {
 	})
 }
 
+func TestMapsInAnArrayCountTowardsTheDepth(t *testing.T) {
+	v := []map[any]any{{"k": []any{}}} // three levels
+	require.NoError(t, errOf(appendAny(nil, "v", v, wire.MaxDepth-3)))
+	require.ErrorContains(t, errOf(appendAny(nil, "v", v, wire.MaxDepth-2)), "nested too deep")
+}
+
 func TestAppendRefusesNil(t *testing.T) {
 	_, err := Editor{}.Append(nil, Stamp{}, nil)
 	require.ErrorAs(t, err, new(*ValueError))
@@ -799,6 +808,12 @@ func TestAppendRefusesLongBodyBeforeAllocating(t *testing.T) {
 	runtime.ReadMemStats(&after)
 	require.ErrorIs(t, err, errTooLong)
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(16<<20))
+
+	if math.MaxInt > math.MaxUint32 {
+		for _, empty := range []Body{{Data: [][]byte{{}}}, {Value: ""}} {
+			require.ErrorIs(t, errOf(Editor{}.Append(nil, Stamp{}, &Message{Body: empty, More: m.More})), errTooLong, "all of it still to come")
+		}
+	}
 }
 
 // isWord is only a shortcut: the Editor's rules must agree with it.

@@ -267,6 +267,13 @@ func TestReplyAddress(t *testing.T) {
 	}
 }
 
+func TestOwnTopicPrefixIsNotEncodedOrRepeated(t *testing.T) {
+	p := Peer{PercentEncoded: true, QueuePrefix: "/q/", TopicPrefix: "/t/"}
+	for _, address := range []string{"/t/a b", "/t/a%20b"} {
+		assert.Equal(t, "/t/a%20b", must(p.Address(Destination{Kind: Topic, Address: address})), address)
+	}
+}
+
 func TestDestinationKinds(t *testing.T) {
 	for kind, want := range map[DestinationKind]struct {
 		annotation              int8
@@ -363,6 +370,8 @@ func TestDestinationStringQuotes(t *testing.T) {
 	} {
 		assert.Equal(t, want, d.String())
 	}
+	assert.Equal(t, "none", quoteDestination(Destination{}))
+	assert.Equal(t, `queue "q"`, quoteDestination(Queue.Named("q")))
 }
 
 func TestAddressOfAnExchange(t *testing.T) {

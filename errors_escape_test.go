@@ -21,4 +21,5 @@ func TestEscapedChangesOnlyBrokersText(t *testing.T) {
 	for _, same := range []error{err, nil, errors.New("own\ntext"), &amqp.Error{Description: "plain"}, (*ValueError)(nil)} {
 		require.True(t, same == escaped(same), "%v", same)
 	}
+	require.NoError(t, asCause(nil))
 }

@@ -92,3 +92,8 @@ func TestForwarderGivesRabbitMQABodyOfTheSameKind(t *testing.T) {
 		assert.Equal(t, msg, must(Forwarder{To: Artemis()}.Append(nil, msg, sentAt())), c.sections)
 	}
 }
+
+func TestForwarderAddsNoBodyIfTheKindCannotBeRead(t *testing.T) {
+	msg := encoded(t, `00 53 70 c0 02 01 41 00 53 73 c0 09 07 40 40 40 40 40 40 a3 05`) // the content-type is truncated
+	assert.Equal(t, msg, must(Forwarder{To: RabbitMQ()}.Append(nil, msg, sentAt())))
+}

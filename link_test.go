@@ -627,6 +627,11 @@ func TestConsumerLinkRefuses(t *testing.T) {
 		{"shared temporary topic", Consumer{Peer: able, Destination: temporary, Shared: true, Subscription: "s"}, 1,
 			`amqpjms: subscription temporary topic tt: a durable or shared subscription needs a topic (Consumer.Destination)`},
 		{"no-local on a queue", Consumer{Peer: able, Destination: queue, NoLocal: true}, 1, `amqpjms: no-local queue q: needs a topic (Consumer.NoLocal)`},
+		{"no-local on a shared subscription", Consumer{Peer: able, Destination: topic, Shared: true, Subscription: "s", NoLocal: true}, 1,
+			`amqpjms: no-local topic t: not allowed on a shared subscription (Consumer.NoLocal)`},
+		{"browser of a temporary queue to be made", Consumer{Peer: able, Destination: Destination{Kind: TemporaryQueue}, Browse: true}, 1,
+			`amqpjms: browser temporary queue : a new temporary queue has no messages (Consumer.Destination)`},
+		{"name that is not UTF-8", Consumer{Peer: able, Destination: topic, Shared: true, Subscription: "\xff"}, 1, `amqpjms: subscription "\xff": not valid UTF-8`},
 		{"browser of a topic", Consumer{Peer: able, Destination: topic, Browse: true}, 1, `amqpjms: browser topic t: needs a queue (Consumer.Browse)`},
 		{"no name", Consumer{Peer: able, Destination: topic, Durable: true, ClientID: "c"}, 1, `amqpjms: subscription "": no name (Consumer.Subscription)`},
 		{"name without subscription", Consumer{Peer: able, Destination: topic, Subscription: "s"}, 1,
@@ -666,7 +671,8 @@ func TestConsumerLinkRefuses(t *testing.T) {
 		wantWireError(t, err, want)
 		require.Zero(t, got)
 	}
-	for _, c := range []Consumer{{Peer: RabbitMQ(), Destination: queue}, {Destination: queue}, {Peer: able, Destination: queue, Selector: " \t"}} {
+	for _, c := range []Consumer{{Peer: RabbitMQ(), Destination: queue}, {Destination: queue}, {Peer: able, Destination: queue, Selector: " \t"},
+		{Peer: able, Destination: Destination{Kind: TemporaryQueue, Name: "tq"}, Browse: true}, {Peer: able, Destination: Destination{Kind: TemporaryQueue}}} {
 		l, err := c.Link(1)
 		require.NoError(t, err)
 		require.Empty(t, l.Selector)

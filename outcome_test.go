@@ -54,6 +54,14 @@ func TestAckOutcomeOfQpidJMS(t *testing.T) {
 	require.Equal(t, 11, refused)
 }
 
+// The names are those of [amqp 3.4].
+func TestOutcomeNames(t *testing.T) {
+	for outcome, want := range []string{"Outcome(0)", "accepted", "rejected", "released", "modified, delivery-failed",
+		"modified, delivery-failed, undeliverable-here", "Outcome(6)"} {
+		require.Equal(t, want, Outcome(outcome).String())
+	}
+}
+
 func TestAckOutcomeRefuses(t *testing.T) {
 	for _, row := range []struct {
 		mode, ackType int

@@ -29,3 +29,10 @@ func TestOnlyClassicsCloseForALargeMessageIsBlamedOnSize(t *testing.T) {
 		assert.Equal(t, row.want, row.peer.mayCloseForSize(row.size, row.err), name)
 	}
 }
+
+func TestOnlyArtemisRefusesTheLoginOfAnOpenConnection(t *testing.T) {
+	refusal := &amqp.Error{Condition: amqp.ErrCondUnauthorizedAccess, Description: "AMQ229031: Unable to validate user from 127.0.0.1:50000"}
+	for _, peer := range []Peer{Artemis(), ActiveMQ(), BrokerJ(), RabbitMQ(), {}} {
+		assert.Equal(t, peer == Artemis(), peer.refusesLogin(refusal), peer.Product)
+	}
+}

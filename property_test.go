@@ -187,6 +187,21 @@ func TestPlainNamesEscapeWithoutAllocating(t *testing.T) {
 	require.Equal(t, "plain_name", got)
 }
 
+func TestLoopOverApplicationPropertiesCanEndEarly(t *testing.T) {
+	m := &amqp.Message{ApplicationProperties: map[string]any{"a": "a", "b": "b", "c": "c"}}
+	for _, v := range []View{Consumer{}.View(m, sentAt()), Consumer{}.ViewRaw(parseRaw(t, must(m.MarshalBinary())), sentAt())} {
+		n := 0
+		for name, value := range v.ApplicationProperties() {
+			require.Equal(t, Some(name), must(value.Text()))
+			n++
+			if n == 2 {
+				break
+			}
+		}
+		require.Equal(t, 2, n)
+	}
+}
+
 func TestSymbolAsPropertyName(t *testing.T) {
 	v := viewOfBytes(t, `00 53 74 c1 06 02 a3 01 70 54 01 00 53 77 a1 01 78`)
 	require.Equal(t, int32(1), must(v.Property("p").Int()))

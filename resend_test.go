@@ -200,6 +200,30 @@ func TestResendWritesTimes(t *testing.T) {
 	}
 }
 
+func TestCopiesThatCannotBeWrittenLeaveTheBufferAsItIs(t *testing.T) {
+	const had = "earlier message"
+	peer, next, invalid := Artemis(), Queue.Named("next"), Destination{Kind: Queue, Name: "\xff"}
+	good := encoded(t, `00 53 77 a1 01 "a"`)
+	resent := func(to Destination, v View) ([]byte, error) {
+		r := must(newResend(to, v, ResendOptions{}, sentAt()))
+		return r.appendTo([]byte(had), peer, &peer, sentAt())
+	}
+	refused := func(want string) func([]byte, error) {
+		return func(b []byte, err error) {
+			t.Helper()
+			assert.ErrorContains(t, err, want)
+			assert.Equal(t, had, string(b), want)
+		}
+	}
+	const badName, badValue = `destination "\xff": not valid UTF-8`, "of type struct {}: not an AMQP type"
+	unwritable := Consumer{}.View(&amqp.Message{Value: struct{}{}}, sentAt())
+	refused(badValue)(unwritable.appendForward([]byte(had), peer, &peer, next, sentAt()))
+	refused(badValue)(resent(next, unwritable))
+	refused(badName)(resent(invalid, Consumer{}.ViewRaw(parseRaw(t, good), sentAt())))
+	refused(badName)(Consumer{}.appendDeadLetter([]byte(had), good, invalid, "why", sentAt()))
+	refused(badName)(Consumer{}.appendDeadLetter([]byte(had), []byte("malformed"), invalid, "why", sentAt()))
+}
+
 func TestResendTranslatesReplyTo(t *testing.T) {
 	const refused = ""
 	for _, row := range []struct {

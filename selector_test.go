@@ -184,6 +184,8 @@ func TestSelectorBroken(t *testing.T) {
 
 		{"right operand, not needed", "a = 1 OR b = 1", application(2, "\xa1\x01a\x54\x01"), ""},
 		{"malformed field after the name", "a = 1", application(2, "\xa1\x01a\x54\x01"), ""},
+		{"descriptor as a long ulong", "a = 1", string(encoded(t, `00 80 0000000000000074 c1 06 02 a1 01 "a" 54 01`)), ""},
+		{"descriptor as a symbol", "a = 1", string(encoded(t, `00 a3 1f "amqp:application-properties:map" c1 06 02 a1 01 "a" 54 01`)), ""},
 		{"other field", "JMSType IS NULL", properties("\x50\x01"), ""},
 	} {
 		s := parseSelector(t, row.selector)

@@ -291,11 +291,25 @@ func TestPartsErrors(t *testing.T) {
 		`00 53 73 c0 05 02 40 a0 01 ff`:        `user id "\xff": not valid UTF-8`,
 		`00 53 72 c1 07 02 a3 01 "x" a1 01 ff`: `annotation "x" string: string is not valid UTF-8`,
 		`00 53 74 c1 07 02 a1 01 "p" a1 01 ff`: "application-properties at byte 11: string is not valid UTF-8",
+		`00 53 74 c1 07 02 a1 01 "-" a1 01 ff`: `property "-" string: string is not valid UTF-8`,
+		`00 53 74 c1 06 02 a1 01 "p" 56 02`:    "application-properties at byte 10: boolean is not 0 or 1",
+		`00 53 74 c1 06 02 a1 01 "p" 71 00`:    "application-properties at byte 11: unexpected EOF",
 		`00 53 77 40 00 53 77 40`:              "body at byte 4: second amqp-value section",
 	} {
 		_, _, err := Consumer{}.ViewRaw(parseRaw(t, encoded(t, msg)), sentAt()).Parts()
 		require.EqualError(t, err, "amqpjms: "+want, msg)
 	}
+}
+
+func TestPartsReadTheFirstOfARepeatedAnnotation(t *testing.T) {
+	const key = ` a3 12 "x-opt-jms-reply-to"`
+	msg := encoded(t, `00 53 72 c1 33 06`+key+`51 01`+key+`51 00 a3 03 "x-k" 41 00 53 73 c0 08 05 40 40 40 40 a1 01 "r"`)
+	v := Consumer{}.ViewRaw(parseRaw(t, msg), sentAt())
+	_, m, err := v.Parts()
+	require.NoError(t, err)
+	require.Equal(t, Topic, m.ReplyTo.Kind)
+	require.Equal(t, must(v.ReplyTo()), m.ReplyTo)
+	require.Equal(t, []Entry{{"x-k", true}}, m.Annotations)
 }
 
 func TestPartsAllocs(t *testing.T) {
