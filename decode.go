@@ -77,8 +77,6 @@ func scalarFrom(v any) scalar {
 		return scalar{typ: wire.Array}
 	case Described:
 		return scalar{typ: wire.Described}
-	case unread:
-		return scalar{}
 	}
 	if u, ok := asUUID(v); ok {
 		return uuidScalar(u)
