@@ -2,6 +2,7 @@ package amqpjms
 
 import (
 	"cmp"
+	"iter"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -227,6 +228,7 @@ func TestGroupsLookingChangesNothing(t *testing.T) {
 	}
 	require.Equal(t, []GroupKey{a, b}, slices.Collect(c.Owned()))
 	g.Add(5, GroupKey{})
+	g.Add(6, b) // so that each loop has more to come
 	ends := map[string]func(n *int){
 		"Messages": func(n *int) {
 			for range g.Messages() {
@@ -573,6 +575,33 @@ func TestGroupsCompareChanges(t *testing.T) {
 		reverse = m == 1 // 0 then follows 2
 		seen++
 		require.LessOrEqual(t, seen, 3)
+	}
+
+	// If 0 and 1 keep changing places, each follows the other for ever.
+	type queue = *Groups[int]
+	for _, test := range []struct {
+		name   string
+		loop   func(queue) iter.Seq2[Ref, int]
+		swapAt int // Messages and Waiting look one message ahead
+	}{
+		{"Messages", queue.Messages, 0},
+		{"Waiting", func(g queue) iter.Seq2[Ref, int] { return g.Waiting(GroupKey{}) }, 0},
+		{"MessagesAfter", func(g queue) iter.Seq2[Ref, int] { return g.MessagesAfter(Ref{}, 0) }, 1},
+	} {
+		places := [3]int{0, 1, 2}
+		g := NewAssigned(GroupOptions[int]{Compare: func(a, b int) int { return places[a] - places[b] }})
+		for m := range places {
+			g.Add(m, GroupKey{})
+		}
+		seen := 0
+		for _, m := range test.loop(g) {
+			places = [3]int{0, 1, 2}
+			if m == test.swapAt {
+				places = [3]int{1, 0, 2}
+			}
+			seen++
+			require.LessOrEqual(t, seen, len(places), test.name)
+		}
 	}
 }
 

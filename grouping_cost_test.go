@@ -163,6 +163,9 @@ func TestGroupsAcceptCalledOnce(t *testing.T) {
 		g.Add(i, groupKey(t, i))
 		g.Add(-i, GroupKey{})
 	}
+	for range 10 { // however often the consumer looks
+		require.True(t, c.Ready())
+	}
 	m, _, ok := c.Next()
 	require.True(t, ok)
 	require.Equal(t, 2, m)
@@ -583,7 +586,6 @@ func TestGroupsBurst(t *testing.T) {
 	}
 }
 
-// heapInUse returns the number of bytes in use.
 // A browser that resumes after each message, while the queue changes, makes few comparisons. Its
 // index is dropped when it stops, and built again when it goes on.
 func TestGroupsBrowsingCost(t *testing.T) {
@@ -640,6 +642,7 @@ func TestGroupsMemoryOfManySelectors(t *testing.T) {
 	runtime.KeepAlive(g)
 }
 
+// heapInUse returns the number of bytes in use.
 func heapInUse() int {
 	var m runtime.MemStats
 	runtime.GC()
@@ -886,6 +889,153 @@ func TestGroupsEntryDropped(t *testing.T) {
 		_, second, _ = picky.Next()
 	}
 	require.Equal(t, []int{0, 2, 3, 4, 5, 6, 7, 8, 9}, takes(c))
+}
+
+// A consumer misses no message that returns to the point up to which it has checked, wherever the
+// message is in a page of the log.
+func TestGroupsLastCheckedReturns(t *testing.T) {
+	for _, test := range []struct {
+		name          string
+		before, after int // new messages in the page
+	}{
+		{"first of a complete page", 0, feed.PageSize - 1},
+		{"last of a page that was read up to it", feed.PageSize - 1, 0},
+	} {
+		g := NewAssigned(GroupOptions[int]{})
+		g.Add(0, GroupKey{})
+		c, other := g.Open(func(m int) bool { return m == 0 }), g.Open(nil)
+		require.True(t, c.Ready())
+		_, r, _ := other.Next()
+		for range test.before {
+			g.Add(1, GroupKey{})
+		}
+		require.False(t, c.Ready())
+		require.True(t, g.Release(r))
+		for range test.after {
+			g.Add(1, GroupKey{})
+		}
+		require.Equal(t, []int{0}, takes(c), test.name)
+	}
+}
+
+// A selective consumer passes a backlog that it rejects once, and not again for each message that it gets.
+func TestGroupsPassesRejectedOnce(t *testing.T) {
+	const accepted, rejected = 200, 400 // in this order, before a last message that is accepted
+	for _, test := range []struct {
+		name    string
+		grouped bool
+		held    int // by another consumer, which returns them one by one, last first
+	}{
+		{"ungrouped messages wait", false, 0},
+		{"groups wait", true, 0},
+		{"accepted messages return", false, accepted},
+		{"rejected and accepted messages return", false, accepted + rejected},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			g := NewAssigned(GroupOptions[int]{})
+			var refs, passed []Ref
+			for m, k := range groupNames(accepted + rejected + 1) {
+				if !test.grouped {
+					k = GroupKey{}
+				}
+				r, _ := g.Add(m, k)
+				refs = append(refs, r)
+			}
+			other := g.Open(nil)
+			for range test.held {
+				other.Next()
+			}
+			c := g.Open(func(m int) bool {
+				if m < accepted || m == accepted+rejected {
+					return true
+				}
+				passed = append(passed, refs[m])
+				return false
+			})
+			forgotten := 0
+			ready := func() bool { // without its verdicts, the consumer calls accept whenever it passes a message
+				ok := c.Ready()
+				for ; forgotten < len(passed); forgotten++ {
+					c.verdicts.Set(passed[forgotten].index, verdictUnknown)
+				}
+				return ok
+			}
+			for _, r := range slices.Backward(refs[:test.held]) {
+				require.True(t, ready())
+				require.True(t, g.Release(r))
+			}
+			for ready() {
+				c.Next()
+			}
+			require.Equal(t, rejected, g.Counts().Waiting)
+			require.Equal(t, rejected, len(passed))
+		})
+	}
+}
+
+// In a FIFO queue, a group's first message is found by its sequence, and not by a search of all groups. Such a
+// search would find the first of two entries for one message.
+func TestGroupsRemovesBySequence(t *testing.T) {
+	g := NewAssigned(GroupOptions[int]{})
+	r, _ := g.Add(0, GroupKey{})
+	g.insert(&g.free, r.index, 20, true)
+	g.insert(&g.free, r.index+1, 10, true)
+	g.insert(&g.free, r.index+2, 30, true)
+	g.insert(&g.free, r.index, 40, true)
+	g.remove(&g.free, r.index, 40, true)
+	var left []uint32
+	g.free.After(0, nil, func(i uint32) bool { left = append(left, i); return true })
+	require.Equal(t, []uint32{r.index + 1, r.index, r.index + 2}, left)
+}
+
+// What a selective consumer keeps for a backlog is freed when the backlog is gone.
+func TestGroupsSelectiveMemoryFreed(t *testing.T) {
+	const n = 40_000
+	backlog := func() (g *Groups[int], c, other *GroupConsumer[int]) {
+		g = NewAssigned(GroupOptions[int]{})
+		for m := range n {
+			g.Add(m, GroupKey{})
+		}
+		c, other = g.Open(func(m int) bool { return m < n/2 }), g.Open(nil)
+		for range n / 2 {
+			other.Next()
+		}
+		for r := range other.Held() {
+			c.Ready()
+			g.Release(r)
+		}
+		require.Greater(t, len(c.candidates), n/4)
+		return g, c, other
+	}
+	t.Run("another consumer settles it", func(t *testing.T) {
+		before := heapInUse()
+		g, c, other := backlog()
+		for range n {
+			_, r, _ := other.Next()
+			g.Settle(r)
+		}
+		left := heapInUse() - before
+		t.Logf("%d bytes are left", left)
+		require.Less(t, left, 6*n, "the verdicts alone took 8 bytes a message")
+		runtime.KeepAlive(c)
+	})
+	t.Run("another consumer holds it", func(t *testing.T) {
+		_, c, other := backlog()
+		takes(other)
+		require.False(t, c.Ready())
+		require.Less(t, cap(c.candidates), n/10)
+	})
+}
+
+// The verdicts of consumers that come and go take the same memory again.
+func TestGroupsVerdictsReused(t *testing.T) {
+	g := NewAssigned(GroupOptions[int]{})
+	accept := func(int) bool { return true }
+	g.Open(accept)
+	c := g.Open(accept)
+	column := c.verdicts
+	c.Close()
+	require.True(t, column == g.Open(accept).verdicts)
 }
 
 func groupNames(n int) []GroupKey {
