@@ -181,6 +181,10 @@ func TestGroupKeyErrors(t *testing.T) {
 	k, err := GroupKeyFrom(amqp.Symbol("\x7f")) // last ASCII character
 	require.NoError(t, err)
 	require.Equal(t, `"\x7f"`, k.String())
+	notUTF8 := "a\xff" // [amqp 1.6.20]
+	k, err = GroupKeyOf(&amqp.Message{Properties: &amqp.MessageProperties{GroupID: &notUTF8}}, GroupIDHeader)
+	require.EqualError(t, err, `amqpjms: group "a\xff": not valid UTF-8`)
+	require.Zero(t, k)
 	k, err = GroupKeyFrom(RawValue{0x41, 0x41})
 	require.EqualError(t, err, "amqpjms: group of type boolean: unexpected trailing data (1 byte)")
 	require.Zero(t, k)
