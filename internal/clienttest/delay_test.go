@@ -1,6 +1,7 @@
 package clienttest
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -68,6 +69,31 @@ func TestClientServesOrRefusesDelay(t *testing.T) {
 	})
 }
 
+func TestFailedTestOfSchedulerSaysNothingOfTheScheduler(t *testing.T) {
+	type row struct {
+		outcome []byte
+		want    string
+		expires bool
+	}
+	withRigs(t, map[string]row{
+		"rejected":   {outcome: amqptest.RejectedWith("amqp:resource-limit-exceeded"), want: "amqp:resource-limit-exceeded"},
+		"unanswered": {outcome: amqptest.NoAnswer(), want: context.DeadlineExceeded.Error(), expires: true},
+	}, func(t *testing.T, g *rig, row row) {
+		g.broker.Product, g.broker.Delay = classicProduct, relativeDelay
+		g.outcomeAt("temp-queue-1", row.outcome)
+		g.dial()
+		p := toQueue("q")
+		p.DeliveryDelay = time.Hour
+		_, err := g.Send(g.within(time.Second), p, amqpjms.NewText("1"))
+		requireFate(t, err, amqpjms.ErrNotSent)
+		require.ErrorContains(t, err, row.want)
+		require.NotErrorIs(t, err, amqpjms.ErrUnsupported)
+		require.Equal(t, row.expires, errors.Is(err, context.DeadlineExceeded), "%v", err)
+		require.Equal(t, !row.expires, strings.Contains(err.Error(), "AssumeScheduler"), "%v", err)
+		require.Equal(t, 1, g.frames("transfer", ""))
+	})
+}
+
 // The products as brokers announce them.
 const classicProduct, artemisProduct, brokerJProduct = "ActiveMQ", "apache-activemq-artemis", "Apache Qpid Broker-J Core"
 
@@ -117,6 +143,7 @@ func TestClientRefusesIgnoredSchedule(t *testing.T) {
 		"with an ignored property":      {product: artemisProduct, form: amqpjms.DelayProperty, delay: time.Hour, properties: cron, want: "CRON"},
 		"with a plugin's form":          {product: brokerJProduct, assume: true, form: amqpjms.DelayRelative, delay: time.Hour, properties: cron},
 		"due, with an ignored form":     {product: artemisProduct, form: amqpjms.DelayProperty, delay: time.Hour, properties: entry("_AMQ_SCHED_DELIVERY", 5)},
+		"a plugin's property":           {product: artemisProduct, assume: true, form: amqpjms.DelayProperty, delay: time.Hour},
 		"application's job id":          {product: classicProduct, assume: true, properties: slices.Concat(cron, job), want: "scheduledJobId"},
 		"command to the scheduler":      {product: classicProduct, assume: true, properties: slices.Concat(cron, job, entry("AMQ_SCHEDULER_ACTION", "REMOVE"))},
 	}, func(t *testing.T, g *rig, row row) {
@@ -129,6 +156,13 @@ func TestClientRefusesIgnoredSchedule(t *testing.T) {
 		p, m := toQueue("q"), &amqpjms.Message{Properties: row.properties, Annotations: row.annotations}
 		p.DeliveryDelay = row.delay
 		_, err := g.Send(t.Context(), p, m)
+		if row.product != "RabbitMQ" { // which has no transactions
+			inTx := g.transact(func(tx *amqpjms.Tx) error {
+				_, err := tx.Send(p, m)
+				return err
+			})
+			require.Equal(t, err, inTx, "Tx.Send has the checks of Send")
+		}
 		if row.want == "" {
 			require.NoError(t, err)
 			if row.form == amqpjms.DelayProperty {
