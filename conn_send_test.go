@@ -136,6 +136,17 @@ func TestSendReasons(t *testing.T) {
 	}
 }
 
+func TestSendReportsLossBeforeOutcome(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &amqptest.Broker{NeverSettles: true}
+		s := senderOf(t, b, false)
+		time.AfterFunc(time.Second, b.Cut)
+		err := Send(t.Context(), s, &amqp.Message{Value: "a"})
+		require.IsType(t, &amqp.ConnError{}, err)
+		require.Len(t, b.Messages("q"), 1)
+	})
+}
+
 func TestSendCopiesEveryPart(t *testing.T) {
 	build := func() *amqp.Message {
 		to := "q"

@@ -21,6 +21,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/amqpjms/amqpjms/internal/goamqp"
 	"github.com/stretchr/testify/require"
 )
 
@@ -362,6 +363,20 @@ func TestWorkersSettlementError(t *testing.T) {
 	})
 }
 
+func TestWorkersEndIfCreditFailsLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeSource("a", "a")
+		err := (&Workers{Handlers: 1, Held: 1}).run(t.Context(), f, func(context.Context, View) (Outcome, error) {
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			f.issuing = errLost
+			return Accepted, nil
+		})
+		require.ErrorIs(t, err, errLost)
+		require.Equal(t, []string{"accepted 0"}, f.log())
+	})
+}
+
 // If a message returns to the broker, the later ones of its group return too, in order.
 func TestWorkersGiveBack(t *testing.T) {
 	modified := func(View, error) Outcome { return ModifiedFailed }
@@ -489,16 +504,22 @@ func TestWorkersAutomaticCredit(t *testing.T) {
 }
 
 func TestWorkersCheck(t *testing.T) {
-	for _, row := range []struct {
+	type row struct {
 		w    *Workers
 		want string
-	}{
+	}
+	rows := []row{
 		{&Workers{}, `amqpjms: workers: handlers 0: want at least 1 (Workers.Handlers)`},
 		{&Workers{Handlers: 2, Held: 1}, `amqpjms: workers: held 1: fewer than Handlers (Workers.Held)`},
 		{&Workers{Handlers: 1, Held: 1, Retries: -1}, `amqpjms: workers: retries -1: negative (Workers.Retries)`},
 		{&Workers{Handlers: 1, Held: 1, Grace: -1}, `amqpjms: workers: grace -1ns: negative (Workers.Grace)`},
 		{&Workers{Handlers: 1, Held: 1}, `amqpjms: workers: handler nil: want a function`},
-	} {
+		{&Workers{Handlers: 1, Held: math.MaxInt32}, `amqpjms: workers: handler nil: want a function`},
+	}
+	if held := int64(math.MaxInt32) + 1; held <= math.MaxInt {
+		rows = append(rows, row{&Workers{Handlers: 1, Held: int(held)}, `amqpjms: workers: held 2147483648: more than a link's credit (Workers.Held)`})
+	}
+	for _, row := range rows {
 		err := row.w.Run(context.Background(), nil, nil)
 		wantValueError(t, err, row.want)
 	}
@@ -905,6 +926,68 @@ func TestWorkersStopWaitingForDroppedMessage(t *testing.T) {
 			require.Equal(t, []string{"modified 0", want}, f.log())
 		})
 	}
+}
+
+// A tagged is a message of a group, with a name that is no part of its content.
+type tagged struct {
+	name, group string
+	amqp.Message
+}
+
+// orderWhereReleasesCount delivers messages one by one, and returns their names as they are handled. Those whose names
+// end with "!" are given back.
+func orderWhereReleasesCount(t *testing.T, messages ...tagged) (order []string) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeSource()
+		stop := runWorkers(&Workers{Consumer: Consumer{Peer: RabbitMQ()}, Handlers: 1, Held: 10}, f, func(_ context.Context, v View) (Outcome, error) {
+			name := string(v.Message.DeliveryTag)
+			order = append(order, name)
+			if strings.HasSuffix(name, "!") {
+				return ModifiedFailed, nil
+			}
+			return Accepted, nil
+		})
+		for _, m := range messages {
+			m.DeliveryTag, m.Properties = []byte(m.name), cmp.Or(m.Properties, new(amqp.MessageProperties))
+			m.Properties.GroupID = &m.group
+			f.mu.Lock()
+			f.queue = append(f.queue, &m.Message)
+			f.mu.Unlock()
+			f.wake()
+			time.Sleep(100 * time.Millisecond)
+		}
+		require.Equal(t, context.Canceled, stop())
+	})
+	return order
+}
+
+// Only the message that was given back takes its place at the head of its group.
+func TestWorkersTellReturningMessageFromSimilarOne(t *testing.T) {
+	value := func(v any) amqp.Message { return amqp.Message{Value: v} }
+	sequences := func(s ...[]any) amqp.Message { return amqp.Message{Sequence: s} }
+	for name, pair := range map[string][2]amqp.Message{
+		"bytes":              {value([]byte{1}), value([]byte{2})},
+		"list":               {value([]any{"a", "b"}), value([]any{"b", "a"})},
+		"keys of a map":      {value(map[string]any{"a": "x"}), value(map[string]any{"b": "x"})},
+		"values of a map":    {value(map[string]any{"a": "x", "b": "y", "c": "z"}), value(map[string]any{"a": "y", "b": "x", "c": "z"})},
+		"UUID":               {value(amqp.UUID{15: 1}), value(amqp.UUID{15: 2})},
+		"short":              {value(int16(1)), value(int16(2))},
+		"sequence":           {sequences([]any{"a"}), sequences([]any{"b"})},
+		"order of sequences": {sequences([]any{"a"}, []any{"b"}), sequences([]any{"b"}, []any{"a"})},
+		"properties":         {{ApplicationProperties: map[string]any{"n": int32(1)}}, {ApplicationProperties: map[string]any{"n": int32(2)}}},
+	} {
+		got := orderWhereReleasesCount(t, tagged{"first!", "a", pair[0]}, tagged{"similar", "a", pair[1]}, tagged{"first", "a", *goamqp.Clone(&pair[0])})
+		require.Equal(t, []string{"first!", "first", "similar"}, got, name)
+	}
+}
+
+func TestWorkersKeepPlacesOfIdenticalMessagesInSeveralGroups(t *testing.T) {
+	same, next := amqp.Message{Value: "same"}, amqp.Message{Value: "next"}
+	got := orderWhereReleasesCount(t,
+		tagged{"a1!", "a", same}, tagged{"b1!", "b", same}, tagged{"c1!", "c", same},
+		tagged{"a2", "a", next}, tagged{"b2", "b", next}, tagged{"c2", "c", next},
+		tagged{"b1", "b", same}, tagged{"b3", "b", same}, tagged{"a1", "a", same}, tagged{"c1", "c", same})
+	require.Equal(t, strings.Fields("a1! b1! c1! b1 b2 b3 a1 a2 c1 c2"), got)
 }
 
 func TestWorkersPaceReturningMessages(t *testing.T) {

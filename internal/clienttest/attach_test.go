@@ -54,6 +54,27 @@ func TestClientUnsubscribes(t *testing.T) {
 	})
 }
 
+func TestFailedUnsubscribeKeepsSubscription(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		require.NoError(t, <-g.consume(newsSubscriber(), nil, nil))
+		invalid := newsSubscriber()
+		invalid.Destination = amqpjms.Queue.Named("q")
+		require.ErrorAs(t, g.Unsubscribe(t.Context(), invalid), new(*amqpjms.ValueError))
+		require.Equal(t, 1, g.frames("attach", ""))
+
+		g.answer("news", amqptest.Answer{Refuse: "amqp:unauthorized-access"})
+		var remote *amqp.Error
+		require.ErrorAs(t, g.Unsubscribe(t.Context(), newsSubscriber()), &remote)
+		require.Equal(t, amqp.ErrCondUnauthorizedAccess, remote.Condition)
+		require.Len(t, g.broker.Subscriptions(), 1)
+
+		g.answer("news", amqptest.Answer{})
+		require.NoError(t, g.Unsubscribe(t.Context(), newsSubscriber()))
+		require.Empty(t, g.broker.Subscriptions())
+	})
+}
+
 func TestClientSharesSubscription(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.dial()

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"net"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/stretchr/testify/require"
 )
 
@@ -72,6 +74,22 @@ func TestClientRequestsWaitForSession(t *testing.T) {
 	})
 }
 
+func TestConsumeStopsWhileItWaitsForSession(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Sessions = 4
+		g.broker.Answer = func(amqptest.Attach) amqptest.Answer { return amqptest.Answer{Blocked: true} }
+		g.dial()
+		for _, queue := range numbered("full", 4) {
+			inBackground(func() error { return g.sendText(queue, "1") })
+		}
+		begins, start := g.frames("begin", ""), time.Now()
+		require.NoError(t, g.Consume(g.within(time.Second), fromQueue("q"), nil, func(context.Context, amqpjms.View) error { return nil }))
+		require.Equal(t, time.Second, time.Since(start))
+		time.Sleep(2 * time.Minute)
+		require.Equal(t, begins, g.frames("begin", ""))
+	})
+}
+
 func TestClientCachesLinksUpToBound(t *testing.T) {
 	const maxSenders = 128 // idle links that a connection keeps
 	withRig(t, func(t *testing.T, g *rig) {
@@ -122,6 +140,37 @@ func TestClientReplacesConnectionThatIgnoresBegins(t *testing.T) {
 		require.NoError(t, g.sendText("q", "2"))
 		require.Equal(t, "2", g.handled.String())
 		require.Contains(t, g.logs.String(), "no answer from the peer")
+	})
+}
+
+// The limits are those of docs/known-limits.md.
+func TestClientWaitsLongerForAnAnswerWhileMessagesFlow(t *testing.T) {
+	type row struct {
+		size, minutes int // a message of that size in each of the first minutes
+		want          time.Duration
+	}
+	withRigs(t, map[string]row{
+		"a trickle":        {100, 10, time.Minute},
+		"a flow that ends": {100_000, 2, 3 * time.Minute},
+		"a steady flow":    {100_000, 10, 5 * time.Minute},
+	}, func(t *testing.T, g *rig, row row) {
+		var ignores atomic.Bool
+		g.broker.IgnoresBegin = func(int, int) bool { return ignores.Swap(false) }
+		g.dial()
+		text := strings.Repeat("x", row.size)
+		require.NoError(t, g.sendText("busy", text))
+		ignores.Store(true)
+		inBackground(func() error { return g.sendText("q", "1") })
+		for minute := range int(row.want / time.Minute) {
+			time.Sleep(59 * time.Second)
+			if minute < row.minutes {
+				require.NoError(t, g.sendText("busy", text))
+			}
+			require.Equal(t, 1, g.frames("open", ""), "in minute %d", minute)
+			time.Sleep(time.Second)
+		}
+		time.Sleep(5 * time.Second)
+		require.Equal(t, 2, g.frames("open", ""))
 	})
 }
 

@@ -135,6 +135,24 @@ func TestClientConsumeLeavesLargeMessage(t *testing.T) {
 	})
 }
 
+func TestClientConsumeReportsLargeMessageAndOverrunTogether(t *testing.T) {
+	withRigs(t, map[string]time.Duration{"within Grace": time.Second, "beyond Grace": time.Minute}, func(t *testing.T, g *rig, takes time.Duration) {
+		const grace = 5 * time.Second
+		g.options.MaxMessageSize = 1000
+		g.dial()
+		g.publish("q", "slow")
+		ended := g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Handlers: 2, Held: 2, Grace: grace}, func(context.Context, amqpjms.View) error {
+			time.Sleep(takes)
+			return nil
+		})
+		g.publish("q", strings.Repeat("x", 2000))
+		err := <-ended
+		time.Sleep(takes)
+		require.ErrorContains(t, err, "ClientOptions.MaxMessageSize")
+		require.Equal(t, takes > grace, errors.Is(err, amqpjms.ErrGraceOverrun), "%v", err)
+	})
+}
+
 func TestClientConsumeSkipsAbortedDeliveries(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.dial()

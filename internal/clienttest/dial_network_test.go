@@ -14,6 +14,7 @@ import (
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
 	"github.com/amqpjms/amqpjms/internal/wire"
 	"github.com/stretchr/testify/require"
 )
@@ -37,9 +38,11 @@ func greetAll(with amqptest.Greeting) func(amqptest.Login) amqptest.Greeting {
 }
 
 // namingBackup is the greeting of Artemis with a backup at secondAddress, without TLS.
-func namingBackup() amqptest.Greeting {
+func namingBackup() amqptest.Greeting { return namingBackupAt(2) }
+
+func namingBackupAt(port int32) amqptest.Greeting {
 	backup := amqptest.Fields(map[string][]byte{
-		"network-host": wire.AppendString(nil, "127.0.0.1"), "port": wire.AppendInt(nil, 2), "scheme": wire.AppendString(nil, "amqp"),
+		"network-host": wire.AppendString(nil, "127.0.0.1"), "port": wire.AppendInt(nil, port), "scheme": wire.AppendString(nil, "amqp"),
 	})
 	return amqptest.Greeting{Properties: map[string][]byte{"failover-server-list": wire.End(append(wire.Begin(nil), backup...), 0, wire.List, 1)}}
 }
@@ -99,6 +102,61 @@ func TestClientNamesVirtualHost(t *testing.T) {
 		time.Sleep(time.Second)
 		require.Equal(t, row.want, g.hostNames())
 		require.Equal(t, row.warns, strings.Contains(g.logs.String(), "default virtual host"))
+	})
+}
+
+func TestClientSendsHostNameOfItsOptions(t *testing.T) {
+	type row struct{ suffix, name string }
+	withRigs(t, map[string]row{
+		"alone":                   {"", "shop"},
+		"with the same option":    {"?amqp.vhost=shop", "shop"},
+		"with the same path":      {"/shop", "shop"},
+		"prefixed, with its path": {"/shop", "vhost:shop"},
+	}, func(t *testing.T, g *rig, row row) {
+		g.options.Conn.HostName = row.name
+		if strings.HasPrefix(row.name, "vhost:") {
+			g.announce(namedRabbit, "4.2.0")
+		}
+		require.NoError(t, g.dialURL(rigURL+row.suffix))
+		logins := g.broker.Logins()
+		require.Equal(t, row.name, logins[len(logins)-1].Hostname)
+	})
+}
+
+// A path is tried with RabbitMQ's prefix and without. A refusal of the wrong form says nothing of the credentials.
+func TestDialWeighsBothRefusalsOfVirtualHost(t *testing.T) {
+	const forbidden, missing, broken = "amqp:unauthorized-access", "amqp:not-found", "amqp:internal-error"
+	type row struct {
+		prefixed, plain string // the conditions of the refusals
+		named           int    // how many of the refusals name the product
+		unauthorized    bool
+	}
+	withRigs(t, map[string]row{
+		"both forbidden":               {prefixed: forbidden, plain: forbidden, unauthorized: true},
+		"only the prefixed forbidden":  {prefixed: forbidden, plain: missing},
+		"only the plain forbidden":     {prefixed: missing, plain: forbidden},
+		"neither forbidden":            {prefixed: broken, plain: missing},
+		"a product without prefixes":   {named: 2, prefixed: missing, plain: forbidden, unauthorized: true},
+		"a product that is named once": {named: 1, prefixed: missing, plain: forbidden, unauthorized: true},
+	}, func(t *testing.T, g *rig, row row) {
+		g.broker.Greet = func(l amqptest.Login) amqptest.Greeting {
+			condition := row.plain
+			if l.Hostname == "vhost:shop" {
+				condition = row.prefixed
+			}
+			refusal := protocol.Refusal(condition, nil)
+			if l.Connection < row.named {
+				refusal.Properties["product"] = wire.AppendString(nil, artemisProduct)
+			}
+			return refusal
+		}
+		err := g.dialURL(rigURL + "/shop")
+		var remote *amqp.Error
+		require.ErrorAs(t, err, &remote)
+		require.EqualValues(t, row.plain, remote.Condition)
+		require.Equal(t, row.named == 0, strings.Contains(err.Error(), row.prefixed), "%v", err)
+		require.Equal(t, row.unauthorized, errors.Is(err, amqpjms.ErrUnauthorized), "%v", err)
+		require.Equal(t, "vhost:shop shop", g.hostNames())
 	})
 }
 
@@ -223,22 +281,33 @@ func TestClientLimitsRedirects(t *testing.T) {
 }
 
 func TestClientFollowsRedirectOfConnectionInUse(t *testing.T) {
-	withRig(t, func(t *testing.T, g *rig) {
+	type row struct {
+		port           int
+		allowed        bool
+		address, warns string
+	}
+	withRigs(t, map[string]row{
+		"allowed":      {2, true, secondAddress, ""},
+		"not allowed":  {2, false, "127.0.0.1:5672", "ClientOptions.Follow"},
+		"invalid port": {70000, true, "127.0.0.1:5672", "invalid host"},
+	}, func(t *testing.T, g *rig, row row) {
 		here, there := net.Pipe()
 		back := g.broker.Dial()
 		var relays sync.WaitGroup
 		relays.Go(func() { _, _ = io.Copy(back, there); back.Close() })
 		relays.Go(func() { _, _ = io.Copy(there, back); there.Close() })
-		g.options.DialContext = func(context.Context, string, string) (net.Conn, error) { return here, nil }
-		g.options.Follow = func(string) bool { return true }
-		g.secondBroker()
+		g.dialsFirst(here)
+		g.options.Follow = func(string) bool { return row.allowed }
+		second := g.secondBroker()
 		g.dial()
-		reason := amqptest.Redirect("127.0.0.1", 2).Close
+		reason := amqptest.Redirect("127.0.0.1", row.port).Close
 		closing := append([]byte{0, 0, 0, byte(14 + len(reason)), 2, 0, 0, 0, 0, 0x53, 0x18, 0xc0, byte(1 + len(reason)), 1}, reason...)
 		must(there.Write(closing))
 		relays.Wait()
 		time.Sleep(time.Second)
-		require.Equal(t, amqpjms.Status{Address: secondAddress, Reconnects: 1}, g.Status())
+		require.Equal(t, amqpjms.Status{Address: row.address, Reconnects: 1}, g.Status())
+		require.Len(t, append(g.broker.Logins(), second.Logins()...), 2)
+		require.Contains(t, g.logs.String(), row.warns)
 	})
 }
 
@@ -257,6 +326,30 @@ func TestClientGoesToBackupOnlyIfAllowed(t *testing.T) {
 			time.Sleep(time.Minute)
 			require.Equal(t, allowed, g.Connected())
 			require.Equal(t, allowed, len(backup.Logins()) > 0)
+		}
+	})
+}
+
+func TestClientKeepsBackupThatNamesItsOwnBackup(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		const first, third = "127.0.0.1:5672", "127.0.0.1:3"
+		brokers := map[string]*amqptest.Broker{first: {Greet: greetAll(namingBackup())}, secondAddress: {Greet: greetAll(namingBackupAt(3))}, third: {}}
+		var running atomic.Value
+		g.options.DialContext = func(_ context.Context, _, address string) (net.Conn, error) {
+			if address != running.Load() {
+				return nil, errors.New("broker is down")
+			}
+			return brokers[address].Dial(), nil
+		}
+		g.options.Follow = func(string) bool { return true }
+		running.Store(first)
+		g.dial()
+		for _, address := range []string{secondAddress, secondAddress, third, first} {
+			running.Store(address)
+			brokers[g.Status().Address].Cut()
+			time.Sleep(time.Minute)
+			require.True(t, g.Connected(), address)
+			require.Equal(t, address, g.Status().Address)
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package clienttest
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"net"
@@ -207,6 +208,39 @@ func TestUntilEmptyTellsALookAlikeFromALostMessage(t *testing.T) {
 	})
 }
 
+// A message that was accepted comes back only if the broker has dropped its link.
+func TestUntilEmptyStopsWaitingWhenAMessageWhoseOutcomeWasLostIsBack(t *testing.T) {
+	type row struct {
+		lost    bool // the outcome of "a"
+		handled string
+		ends    time.Duration
+	}
+	withRigs(t, map[string]row{"lost": {true, "a a b", 0}, "not lost": {false, "a b", 75 * time.Second}}, func(t *testing.T, g *rig, r row) {
+		first := &mutedConn{Conn: g.broker.Dial()}
+		g.dialsFirst(first)
+		g.broker.Redeliver = func(m []byte, _ bool) []byte { // as if another consumer took "held", and "b" were new
+			return bytes.Replace(m, []byte("\x04held"), []byte("\x01b"), 1)
+		}
+		g.dial()
+		g.broker.Publish("q", must((&amqp.Message{Value: "a", Properties: &amqp.MessageProperties{MessageID: "1"}}).MarshalBinary()))
+		g.publish("q", "held")
+		start := time.Now()
+		done := g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{UntilEmpty: true, Held: 10}, func(ctx context.Context, v amqpjms.View) error {
+			time.Sleep(time.Millisecond)
+			if textIn(v) == "held" {
+				<-ctx.Done()
+			}
+			return ctx.Err()
+		})
+		first.muted.Store(r.lost)
+		time.Sleep(5 * time.Millisecond)
+		g.broker.Cut()
+		require.NoError(t, <-done)
+		require.Equal(t, r.handled, g.handled.String())
+		require.WithinDuration(t, start.Add(r.ends), time.Now(), 5*time.Second)
+	})
+}
+
 func TestUntilEmptyReportsMessagesThatKeepReturning(t *testing.T) {
 	withRigs(t, map[string]int{"one": 1, "several": 30}, func(t *testing.T, g *rig, bad int) {
 		g.options.Peer, g.broker.RequeuesRejected = amqpjms.BrokerJ(), true
@@ -223,6 +257,23 @@ func TestUntilEmptyReportsMessagesThatKeepReturning(t *testing.T) {
 		}), "set ConsumeOptions.DeadLetter")
 		require.Equal(t, "good", g.handled.String())
 		require.Len(t, g.stored("q"), bad)
+	})
+}
+
+func TestUntilEmptyFinishesNewMessagesBeforeItReportsOneThatKeepsReturning(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.options.Peer, g.broker.RequeuesRejected = amqpjms.BrokerJ(), true
+		g.dial()
+		g.publish("q", "bad", "good")
+		recovering := failingFor(time.Minute)
+		err := <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{UntilEmpty: true, Held: 10}, func(ctx context.Context, v amqpjms.View) error {
+			if textIn(v) == "good" {
+				return recovering(ctx, v)
+			}
+			return amqpjms.Permanent(errors.New("bad"))
+		})
+		require.ErrorContains(t, err, "set ConsumeOptions.DeadLetter")
+		require.Equal(t, "good", g.handled.String())
 	})
 }
 

@@ -42,6 +42,19 @@ func TestReplyDoesNotCountAStall(t *testing.T) {
 	})
 }
 
+func TestReplyDoesNotCountTheTimeThatALargeMessageTakes(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.MaxFrame = 16 << 10
+		g.delayWrites("xxxx", time.Second)
+		g.dial()
+		defer time.Sleep(10 * time.Minute) // go-amqp closes under a lock, which would stop the clock of a slow write
+		start := time.Now()
+		require.NoError(t, g.Reply(t.Context(), viewAsReceived(requestFrom("requester")), amqpjms.NewText(strings.Repeat("x", 5<<20))))
+		require.Greater(t, time.Since(start), time.Minute)
+		require.Len(t, g.stored("requester"), 1)
+	})
+}
+
 func TestConsumeTxDoesNotCountRoomThatAnotherTransactionTakes(t *testing.T) {
 	withTxRig(t, func(t *testing.T, g *rig) {
 		start := time.Now()
@@ -148,6 +161,49 @@ func TestConsumeTxWaitsForTheSessionsOfOtherConsumers(t *testing.T) {
 		g.publish("q", "wide!")
 		require.NoError(t, <-g.consumeTx(deadAfter(1), relay))
 		require.Equal(t, []string{"wide!"}, g.queued("bad"))
+		require.Empty(t, g.queued("dead"))
+	})
+}
+
+// The queue for replies keeps its session, so waiting for it would never end.
+func TestConsumeTxDoesNotWaitForTheSessionOfReplies(t *testing.T) {
+	type row struct {
+		sessions int
+		queue    string // in which the message ends
+	}
+	withTxRigs(t, map[string]row{"too few without it": {4, "dead"}, "enough without it": {5, "bad"}}, func(t *testing.T, g *rig, row row) {
+		g.broker.Sessions = row.sessions
+		g.dial()
+		inBackground(func() error { return g.Consume(g.within(time.Minute), fromQueue("other"), nil, g.echo) })
+		must(g.Request(g.within(time.Second), toQueue("other"), amqpjms.NewText("x")))
+		g.publish("q", "wide!")
+		require.NoError(t, <-g.consumeTx(deadAfter(1), relay))
+		require.Equal(t, []string{"wide!"}, g.queued(row.queue))
+		require.Empty(t, g.queued("q"))
+	})
+}
+
+// Three messages wait for a shared commit, which needs all free sessions. A new consumer then takes one.
+func TestConsumeTxSplitsACommitThatLosesASession(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		g.broker.Sessions = 5
+		g.broker.Answer = func(a amqptest.Attach) amqptest.Answer {
+			return amqptest.Answer{Blocked: a.Address == "first" || a.Address == "bad"}
+		}
+		g.dial()
+		g.publish("q", "first")
+		ended := g.consumeTx(deadAfter(1), func(_ context.Context, tx *amqpjms.Tx, v amqpjms.View) error { return sending("x", textIn(v))(tx) })
+		g.publish("q", "a", "b", "c")
+		inBackground(func() error { return g.transact(sending("x", "bad", "other")) })
+		g.broker.Unblock("first")
+		time.Sleep(time.Second)
+		require.Empty(t, g.queued("a"))
+		g.consume(fromQueue("idle"), nil, nil)
+		require.NoError(t, <-ended)
+		require.Equal(t, []string{"first", "a", "b", "c"}, g.calls())
+		for _, queue := range g.calls() {
+			require.Equal(t, []string{"x"}, g.queued(queue), queue)
+		}
 		require.Empty(t, g.queued("dead"))
 	})
 }

@@ -165,6 +165,26 @@ func TestOtherHandlersGoOnBesideARetryAtServiceBus(t *testing.T) {
 	})
 }
 
+// During a retry, the Client takes back its credit with a drain.
+func TestConsumerWaitsForALateAnswerToItsDrainAtServiceBus(t *testing.T) {
+	withRigs(t, map[string]bool{"service": false, "job": true}, func(t *testing.T, g *rig, job bool) {
+		var drains atomic.Int32
+		g.broker.IgnoresDrain = func() bool { return drains.Add(1) == 1 }
+		q := g.serviceBus(time.Minute)
+		g.publish("q", numbered("early", 200)...)
+		g.publish("q", "retried")
+		done := g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{UntilEmpty: job}, failingFor(time.Second))
+		flows := g.frames("flow", "")
+		require.EqualValues(t, 1, drains.Load())
+		time.Sleep(10 * time.Second)
+		require.Equal(t, flows, g.frames("flow", ""), "no credit and no other drain until the answer")
+		g.broker.UseUpCredit("q")
+		g.publish("q", "late")
+		require.NoError(t, <-done)
+		q.requireAllAccepted(t)
+	})
+}
+
 func TestRedeliveryReplacesAWaitingMessageAtServiceBus(t *testing.T) {
 	withRigs(t, map[string]bool{"single messages": false, "batches": true}, func(t *testing.T, g *rig, batches bool) {
 		q := g.serviceBus(time.Minute)

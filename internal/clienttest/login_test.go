@@ -28,6 +28,7 @@ type doorman struct {
 	offers      string // separated by spaces; by default those of Broker-J
 	inChallenge bool   // send the signature in a challenge, not in the outcome
 	edit        func(message string) string
+	onlySCRAM   bool // refuse any other mechanism
 	silent      bool // after the client's first message
 
 	heard *journal // the client's frames
@@ -76,6 +77,9 @@ func (d doorman) admit(socket net.Conn) bool {
 	switch {
 	case d.silent || mechanism == "":
 		hear()
+		return false
+	case mechanism != "SCRAM-SHA-256" && d.onlySCRAM:
+		say(outcome, wire.AppendUbyte(nil, 1))
 		return false
 	case mechanism != "SCRAM-SHA-256":
 		say(outcome, wire.AppendUbyte(nil, 0))
@@ -208,6 +212,28 @@ func TestClientExplainsFailedLogin(t *testing.T) {
 		}
 		require.NotContains(t, err.Error()+heard.String(), rigPassword)
 		require.Len(t, g.broker.Logins(), 1, "the virtual host is not to blame")
+	})
+}
+
+func TestRefusedLoginAdvisesSCRAMOnlyIfItWasPassedOver(t *testing.T) {
+	const both, option = "PLAIN SCRAM-SHA-256", "amqp.saslMechanisms=SCRAM-SHA-256"
+	type row struct {
+		offers, url string
+		advises     bool
+	}
+	withRigs(t, map[string]row{
+		"both on offer":        {both, rigURL, true},
+		"only PLAIN":           {"PLAIN", rigURL, false},
+		"only SCRAM":           {"SCRAM-SHA-256", "amqp://user:wrong@127.0.0.1", false},
+		"the URL allows PLAIN": {both, rigURL + "?amqp.saslMechanisms=PLAIN", false},
+	}, func(t *testing.T, g *rig, row row) {
+		g.guard(doorman{offers: row.offers, onlySCRAM: true})
+		err := g.dialURL(row.url)
+		require.ErrorIs(t, err, amqpjms.ErrUnauthorized)
+		require.Equal(t, row.advises, strings.Contains(err.Error(), option), "%v", err)
+		if row.advises {
+			require.NoError(t, g.dialURL(row.url+"?"+option))
+		}
 	})
 }
 

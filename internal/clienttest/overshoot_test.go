@@ -141,6 +141,38 @@ func TestJobEndsBetweenTheMessagesOfATrickle(t *testing.T) {
 	})
 }
 
+// A drain amid a burst makes Classic exceed its credit, and a pre-settled message beyond Limit would be lost.
+func TestJobDelaysItsDrainOnlyIfThatCouldLoseAMessage(t *testing.T) {
+	type row struct {
+		peer       amqpjms.Peer
+		preSettled bool
+		limit      int
+		delays     bool
+	}
+	for name, row := range map[string]row{
+		"could lose":     {amqpjms.ActiveMQ(), true, 1, true},
+		"no limit":       {amqpjms.ActiveMQ(), true, 0, false},
+		"unsettled":      {amqpjms.RabbitMQ3(), false, 1, false},
+		"another broker": {amqpjms.Artemis(), true, 1, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withScriptedPeer(t, func(t *testing.T, p *scriptedPeer) {
+				p.options.Peer = row.peer
+				p.dial()
+				from, o := fromQueue("q"), &amqpjms.ConsumeOptions{UntilEmpty: true, Limit: row.limit}
+				from.PreSettled = row.preSettled
+				inBackground(func() error {
+					return p.Consume(p.ctx, from, o, func(context.Context, amqpjms.View) error { return nil })
+				})
+				time.Sleep(100 * time.Millisecond)
+				_, drains := p.lastFlow()
+				require.Equal(t, !row.delays, drains)
+				p.awaitDrain(0)
+			})
+		})
+	}
+}
+
 func TestBlockedGroupHoldsUpNoOtherWithoutTopUps(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.options.Peer = amqpjms.RabbitMQ3()

@@ -1,6 +1,7 @@
 package clienttest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/Azure/go-amqp"
@@ -329,5 +331,57 @@ func TestStreamRewindsOnlyOnceForUnsettledMessage(t *testing.T) {
 			time.Sleep(time.Minute)
 			require.Equal(t, 1, g.frames("attach", "rabbitmq:stream-offset-spec"+offset))
 		}
+	})
+}
+
+// See "Streams" in docs/rabbitmq.md.
+func TestStreamResumesWhereNothingIsMissed(t *testing.T) {
+	const address, none = "/amq/queue/stream", -1
+	type event struct {
+		offset int64
+		text   string // the handler of "held" waits until the link is lost
+	}
+	type row struct {
+		events             []event
+		preSettled, aborts bool
+		condition          string
+		filter             string // the encoded offset of the next attach
+	}
+	withRigs(t, map[string]row{
+		"all are settled":       {events: []event{{7, ""}, {8, ""}}, filter: "\x53\x09"},
+		"one is unsettled":      {events: []event{{7, "held"}, {8, ""}}, filter: "\x53\x07"},
+		"pre-settled":           {events: []event{{7, "held"}, {8, ""}}, preSettled: true, filter: "\x53\x09"},
+		"one has no offset":     {events: []event{{7, ""}, {none, "held"}, {12, ""}}, filter: "\x53\x08"},
+		"none has an offset":    {events: []event{{none, "held"}}},
+		"no offset yet":         {events: []event{{none, "held"}, {7, ""}}, filter: "\x53\x08"},
+		"an aborted delivery":   {events: []event{{7, ""}}, aborts: true, filter: "\x53\x08"},
+		"the stream is deleted": {events: []event{{7, ""}}, condition: "amqp:resource-deleted", filter: "\x44"},
+	}, func(t *testing.T, g *rig, row row) {
+		g.options.Peer = amqpjms.RabbitMQ3()
+		g.answer(address, amqptest.Answer{PreSettles: row.preSettled})
+		g.dial()
+		for _, e := range row.events {
+			m := amqp.Message{Value: e.text}
+			if e.offset != none {
+				m.Annotations = amqp.Annotations{"x-stream-offset": e.offset}
+			}
+			g.broker.Publish(address, must(m.MarshalBinary()))
+		}
+		from := fromQueue("stream")
+		from.PreSettled = row.preSettled
+		g.consume(from, &amqpjms.ConsumeOptions{Handlers: 2, Held: 10}, func(ctx context.Context, v amqpjms.View) error {
+			if textIn(v) == "held" {
+				<-ctx.Done()
+			}
+			return ctx.Err()
+		})
+		if row.aborts {
+			g.broker.Abort(address, []byte("\x00\x53"))
+			synctest.Wait()
+		}
+		g.broker.DetachWith(address, amqptest.Failure(cmp.Or(row.condition, "amqp:link:detach-forced"), nil))
+		time.Sleep(time.Minute)
+		require.Equal(t, 2, g.frames("attach", ""))
+		require.Equal(t, row.filter != "", g.frames("attach", "rabbitmq:stream-offset-spec"+row.filter) == 1)
 	})
 }

@@ -51,6 +51,18 @@ func TestUnansweredOutputIsInDoubtUntilThePeerHasTransacted(t *testing.T) {
 	})
 }
 
+func TestOutputThatARouterLeavesUnansweredMayHaveArrived(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		g.asRouter()
+		g.outcomeAt("out", amqptest.NoAnswer())
+		g.dial()
+		err := g.transact(sending("x", "out"))
+		requireFate(t, err, amqpjms.ErrOutcomeUnknown)
+		require.ErrorContains(t, err, "some messages may have arrived")
+		require.Zero(t, g.transactions().Committed)
+	})
+}
+
 func TestRouterMayHavePassedOnWhatItRejectsForATopic(t *testing.T) {
 	withRigs(t, map[string]amqpjms.DestinationKind{"queue": amqpjms.Queue, "topic": amqpjms.Topic}, func(t *testing.T, g *rig, kind amqpjms.DestinationKind) {
 		g.asRouter()

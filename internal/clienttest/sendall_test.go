@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/stretchr/testify/require"
@@ -65,6 +67,39 @@ func TestSendAllChecksFirst(t *testing.T) {
 		require.Zero(t, g.requireTrue(results))
 		require.NotErrorAs(t, results[0].Err, new(*amqpjms.ValueError))
 		require.ErrorAs(t, results[2].Err, new(*amqpjms.ValueError))
+	})
+}
+
+func TestSendAllChecksSizesFirst(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.answer("q", amqptest.Answer{MaxMessage: 1000})
+		g.dial()
+		results, err := g.SendAll(t.Context(), toQueue("q"), textMessages("0", strings.Repeat("x", 1000), "2"))
+		requireFate(t, err, amqpjms.ErrNotSent)
+		require.ErrorContains(t, err, "index 1")
+		require.Zero(t, g.requireTrue(results))
+		for i, r := range results {
+			require.Equal(t, i == 1, strings.Contains(r.Err.Error(), "at most 1000"), "message %d: %v", i, r.Err)
+		}
+	})
+}
+
+func TestSendAllKeepsTheBrokersErrorAfterOthersHaveArrived(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Outcome = func(_ string, m []byte) []byte {
+			if bytes.HasSuffix(m, []byte("refused")) {
+				return amqptest.RejectedWith("amqp:not-allowed")
+			}
+			return amqptest.Accepted()
+		}
+		g.dial()
+		results, err := g.SendAll(t.Context(), toQueue("q"), textMessages("0", "refused"))
+		requireFate(t, err, amqpjms.ErrOutcomeUnknown)
+		var remote *amqp.Error
+		require.ErrorAs(t, err, &remote)
+		require.Equal(t, amqp.ErrCondNotAllowed, remote.Condition)
+		require.NotErrorAs(t, err, new(*amqp.ConnError))
+		require.Equal(t, 1, g.requireTrue(results))
 	})
 }
 

@@ -35,6 +35,36 @@ func TestConsumeTxCommitsFinishedWorkTogether(t *testing.T) {
 	})
 }
 
+func TestConsumeTxCommitsLessToAFullQueueAndLaterMoreAgain(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		outputs := 0
+		g.broker.Outcome = func(to string, _ []byte) []byte {
+			if to == "out" {
+				outputs++
+				if outputs == 6 { // the fifth of the second transaction
+					return amqptest.RejectedWith("amqp:resource-limit-exceeded")
+				}
+			}
+			return amqptest.Accepted()
+		}
+		var sizes []int
+		g.broker.Commit = func(messages [][]byte) []byte {
+			sizes = append(sizes, len(messages))
+			return amqptest.Accepted()
+		}
+		g.dialFar()
+		const n = 250
+		g.publish("q", numbered("", n)...)
+		require.NoError(t, <-g.consumeTx(deadAfter(1), func(_ context.Context, tx *amqpjms.Tx, _ amqpjms.View) error {
+			time.Sleep(7 * time.Microsecond)
+			return sending("x", "out")(tx)
+		}))
+		require.Len(t, g.queued("out"), n)
+		require.Equal(t, []int{1, 4, 2, 2, 2}, sizes[:5], "what the queue took, and then half of that")
+		require.Equal(t, []int{2, 4}, slices.Compact(sizes[2:len(sizes)-1]), "the last commit has the remainder")
+	})
+}
+
 func TestConsumeTxGroupWaitsForTheCommit(t *testing.T) {
 	withTxRig(t, func(t *testing.T, g *rig) {
 		g.answer("out", amqptest.Answer{Blocked: true})
@@ -421,6 +451,17 @@ func TestConsumeTxGivesUpAMessageWithTooManyDestinations(t *testing.T) {
 		require.Equal(t, []string{"1", "3"}, g.queued("out"))
 		require.Equal(t, []string{"wide"}, g.queued("dead"))
 		require.Contains(t, g.stored("dead")[0].ApplicationProperties["DeadLetterReason"], "too few sessions")
+	})
+}
+
+// No output at all would fit, so no message is to blame.
+func TestConsumeTxEndsIfItsConnectionHasTwoSessions(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		g.broker.Sessions = 2
+		g.dial()
+		require.NoError(t, g.transact(sending("x", "q")))
+		require.ErrorIs(t, <-g.consumeTx(amqpjms.ConsumeOptions{Attempts: 1}, relay), amqpjms.ErrUnsupported)
+		require.Equal(t, []string{"x"}, g.queued("q"))
 	})
 }
 

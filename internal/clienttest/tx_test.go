@@ -15,6 +15,7 @@ import (
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/amqpjmstest"
 	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -147,6 +148,29 @@ func TestTransactWaitsForABrieflyBlockedQueue(t *testing.T) {
 		time.AfterFunc(4*time.Second, func() { g.broker.Unblock("a") })
 		require.NoError(t, g.transact(sending("x", "a")))
 		require.Equal(t, []string{"x"}, g.queued("a"))
+	})
+}
+
+// The Client declares a second transaction to see whether the broker still responds.
+func TestTransactFindsABlockedQueueIfASecondTransactionIsRefused(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		declares := 0
+		g.broker.Outcome = func(to string, m []byte) []byte {
+			if to == amqptest.Coordinator && protocol.ParseControl(m).Declare {
+				declares++
+				if declares > 1 {
+					return amqptest.RejectedWith("amqp:resource-limit-exceeded")
+				}
+			}
+			return amqptest.Accepted()
+		}
+		g.answer("bad", amqptest.Answer{Blocked: true})
+		g.dial()
+		start := time.Now()
+		err := g.transact(sending("x", "bad"))
+		requireFate(t, err, amqpjms.ErrNotSent)
+		require.ErrorContains(t, err, "takes no messages")
+		require.Equal(t, 5*time.Second, time.Since(start).Round(time.Second))
 	})
 }
 
@@ -379,6 +403,21 @@ func TestTransactDoesNotWaitForTheSessionOfAConsumer(t *testing.T) {
 		result := inBackground(func() error { return g.Transact(g.within(10*time.Minute), sending("x", "a", "b", "c")) })
 		g.consume(fromQueue("q"), nil, nil)
 		require.ErrorContains(t, <-result, "too few sessions")
+	})
+}
+
+func TestTransactFailsIfAConsumerHasOneOfTwoSessions(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		g.broker.Sessions = 2
+		g.dial()
+		err := g.transact(func(tx *amqpjms.Tx) error {
+			g.consume(fromQueue("q"), nil, nil)
+			return sending("x", "a")(tx)
+		})
+		requireFate(t, err, amqpjms.ErrNotSent)
+		require.ErrorIs(t, err, amqpjms.ErrUnsupported)
+		require.ErrorContains(t, err, "too few sessions")
+		require.Empty(t, g.queued("a"))
 	})
 }
 
