@@ -38,6 +38,9 @@ func (c Consumer) Open(ctx context.Context, conn *amqp.Conn, k int, credit int32
 	if err != nil {
 		return nil, err
 	}
+	if conn == nil { // go-amqp would panic in a goroutine that the caller cannot recover
+		return nil, invalid("connection", "nil", "want an *amqp.Conn")
+	}
 	session, err := goamqp.NewSession(ctx, conn)
 	if err != nil {
 		return nil, err
