@@ -133,7 +133,7 @@ func TestCompleteKeepsPendingDelay(t *testing.T) {
 		{"long for a timestamp", ServiceBus(), 0, entries{enqueue: int64(sent + 50)}, nil, 0},
 		{"form that is ignored", Artemis(), 0, entries{enqueue: *afterSend(50)}, nil, 0},
 		{"property that is ignored", Artemis(), 0, entries{property: 50}, nil, 0},
-		{"property at a peer without delays", RabbitMQ(), 0, entries{property: 50}, nil, 0},
+		{"property with a peer without delays", RabbitMQ(), 0, entries{property: 50}, nil, 0},
 		{"peer without delays", RabbitMQ(), 0, entries{at: int64(sent + 1)}, nil, 0},
 		{"unknown peer", Peer{}, 0, entries{in: 50}, nil, 0},
 	} {

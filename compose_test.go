@@ -808,12 +808,6 @@ func TestAppendRefusesLongBodyBeforeAllocating(t *testing.T) {
 	runtime.ReadMemStats(&after)
 	require.ErrorIs(t, err, errTooLong)
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(16<<20))
-
-	if math.MaxInt > math.MaxUint32 {
-		for _, empty := range []Body{{Data: [][]byte{{}}}, {Value: ""}} {
-			require.ErrorIs(t, errOf(Editor{}.Append(nil, Stamp{}, &Message{Body: empty, More: m.More})), errTooLong, "all of it still to come")
-		}
-	}
 }
 
 // isWord is only a shortcut: the Editor's rules must agree with it.

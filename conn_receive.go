@@ -28,8 +28,8 @@ type OpenConsumer struct {
 // credit see amqp.ReceiverOptions. A temporary destination without a name is created, and lives until
 // Leave: use it as a reply-to. A changed selector, no-local or topic replaces a durable subscription.
 //
-// Errors are those of [Consumer.Link], [Link.ReceiverOptions] and go-amqp, and a *[ValueError] if the peer does not
-// accept a filter or returns no address. On error a durable subscription is kept, even a new one.
+// Errors are those of [Consumer.Link], [Link.ReceiverOptions] and go-amqp, and a *[ValueError] if conn is nil, or if the
+// peer does not accept a filter or returns no address. On error a durable subscription is kept, even a new one.
 func (c Consumer) Open(ctx context.Context, conn *amqp.Conn, k int, credit int32) (*OpenConsumer, error) {
 	if err := openingError(ctx, conn); err != nil {
 		return nil, err

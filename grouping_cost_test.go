@@ -893,7 +893,7 @@ func TestGroupsEntryDropped(t *testing.T) {
 
 // A consumer misses no message that returns to the point up to which it has checked, wherever the
 // message is in a page of the log.
-func TestGroupsLastCheckedReturns(t *testing.T) {
+func TestGroupsFindsReleasedMessageAtPageEdge(t *testing.T) {
 	for _, test := range []struct {
 		name          string
 		before, after int // new messages in the page

@@ -69,7 +69,7 @@ func TestClientServesOrRefusesDelay(t *testing.T) {
 	})
 }
 
-func TestFailedTestOfSchedulerSaysNothingOfTheScheduler(t *testing.T) {
+func TestFailedSchedulerProbeIsNotUnsupported(t *testing.T) {
 	type row struct {
 		outcome []byte
 		want    string

@@ -307,7 +307,9 @@ func TestClientFollowsRedirectOfConnectionInUse(t *testing.T) {
 		time.Sleep(time.Second)
 		require.Equal(t, amqpjms.Status{Address: row.address, Reconnects: 1}, g.Status())
 		require.Len(t, append(g.broker.Logins(), second.Logins()...), 2)
-		require.Contains(t, g.logs.String(), row.warns)
+		for _, warning := range []string{"ClientOptions.Follow", "invalid host"} {
+			require.Equal(t, warning == row.warns, strings.Contains(g.logs.String(), warning), warning)
+		}
 	})
 }
 

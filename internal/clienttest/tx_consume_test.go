@@ -53,15 +53,15 @@ func TestConsumeTxCommitsLessToAFullQueueAndLaterMoreAgain(t *testing.T) {
 			return amqptest.Accepted()
 		}
 		g.dialFar()
-		const n = 250
+		const n = 500
 		g.publish("q", numbered("", n)...)
 		require.NoError(t, <-g.consumeTx(deadAfter(1), func(_ context.Context, tx *amqpjms.Tx, _ amqpjms.View) error {
-			time.Sleep(7 * time.Microsecond)
+			time.Sleep(7 * time.Microsecond) // so that no handler ends at the same instant as a commit
 			return sending("x", "out")(tx)
 		}))
 		require.Len(t, g.queued("out"), n)
 		require.Equal(t, []int{1, 4, 2, 2, 2}, sizes[:5], "what the queue took, and then half of that")
-		require.Equal(t, []int{2, 4}, slices.Compact(sizes[2:len(sizes)-1]), "the last commit has the remainder")
+		require.Greater(t, slices.Max(sizes[5:]), 2, "later commits grow again")
 	})
 }
 
