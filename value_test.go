@@ -496,6 +496,9 @@ func TestRareValuesEncoded(t *testing.T) {
 		{"map", of(MapMessage) + `00 53 77 c1 0b 02 a1 01 "k"` + array, func(v View) (any, error) { return v.Map() }, map[string]any{"k": []byte{1, 2, 3}}},
 		{"map", of(MapMessage) + `00 53 77 c1 1c 02 a1 01 "k"` + uri, func(v View) (any, error) { return v.Map() }, map[string]any{"k": described}},
 		{"stream", of(StreamMessage) + `00 53 76 c0 09 02 40` + array, func(v View) (any, error) { return v.Stream() }, []any{nil, []byte{1, 2, 3}}},
+		{"stream with two", of(StreamMessage) + `00 53 76 c0 0f 02` + array + array, func(v View) (any, error) { return v.Stream() }, []any{[]byte{1, 2, 3}, []byte{1, 2, 3}}},
+		{"map with two", of(MapMessage) + `00 53 77 c1 15 04 a1 01 "k"` + array + `a1 01 "l"` + array, func(v View) (any, error) { return v.Map() },
+			map[string]any{"k": []byte{1, 2, 3}, "l": []byte{1, 2, 3}}},
 		{"stream", of(StreamMessage) + `00 53 77 c0 1a 02 40` + uri, func(v View) (any, error) { return v.Stream() }, []any{nil, described}},
 	} {
 		b := encoded(t, row.wire)

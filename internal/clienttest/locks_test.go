@@ -167,13 +167,17 @@ func TestOtherHandlersGoOnBesideARetryAtServiceBus(t *testing.T) {
 
 // During a retry, the Client takes back its credit with a drain.
 func TestConsumerWaitsForALateAnswerToItsDrainAtServiceBus(t *testing.T) {
-	withRigs(t, map[string]bool{"service": false, "job": true}, func(t *testing.T, g *rig, job bool) {
+	type row struct {
+		job   bool
+		early int // each success adds a credit
+	}
+	withRigs(t, map[string]row{"service": {false, 200}, "job": {true, 200}, "one credit is left": {false, 1}}, func(t *testing.T, g *rig, r row) {
 		var drains atomic.Int32
 		g.broker.IgnoresDrain = func() bool { return drains.Add(1) == 1 }
 		q := g.serviceBus(time.Minute)
-		g.publish("q", numbered("early", 200)...)
+		g.publish("q", numbered("early", r.early)...)
 		g.publish("q", "retried")
-		done := g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{UntilEmpty: job}, failingFor(time.Second))
+		done := g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{UntilEmpty: r.job}, failingFor(time.Second))
 		flows := g.frames("flow", "")
 		require.EqualValues(t, 1, drains.Load())
 		time.Sleep(10 * time.Second)
