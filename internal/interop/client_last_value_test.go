@@ -75,7 +75,12 @@ func (c *client) checkLastValueKeys(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			s := c.service(t)
 			arrives := func(q node) bool {
-				s.send(t, q.producer(), lastValue(amqpjms.ValueOf("_AMQ_LVQ_NAME", test.key), "value"))
+				_, err := s.Send(patiently(t), q.producer(), lastValue(amqpjms.ValueOf("_AMQ_LVQ_NAME", test.key), "value"))
+				if err != nil && test.name == "uuid" && !artemis().isAtLeast(2, 22) { // 2.21 refuses it openly
+					require.ErrorIs(t, err, amqpjms.ErrNotAccepted)
+					return false
+				}
+				require.NoError(t, err)
 				return slices.Contains(s.takeTexts(t, q), "value")
 			}
 			assert.Equal(t, !test.lost, arrives(c.queue(t, "last."+test.name)), "arrives in a last-value queue")
