@@ -39,6 +39,24 @@ func TestCheckAgreesWithGoAMQP(t *testing.T) {
 func TestCheckKeepsDeepValuesFromGoAMQP(t *testing.T) {
 	problems := Check([]byte("\x00\x53\x77"+strings.Repeat("\x00\x44", 1000)+"\x40"), BrokerJ())
 	require.Regexp(t, "^body: go-amqp: nested more than 100 deep", problems[len(problems)-1])
+
+	// What lies below that depth is not checked, whatever holds it.
+	for name, around := range map[string]func(inner []byte) []byte{
+		"list":      func(v []byte) []byte { return slices.Concat([]byte{0xd0}, be32(4+len(v)), be32(1), v) },
+		"map key":   func(v []byte) []byte { return slices.Concat([]byte{0xd1}, be32(5+len(v)), be32(2), v, []byte{0x40}) },
+		"map value": func(v []byte) []byte { return slices.Concat([]byte{0xd1}, be32(5+len(v)), be32(2), []byte{0x41}, v) },
+		"described": func(v []byte) []byte { return slices.Concat([]byte{0x00, 0x44}, v) },
+	} {
+		value := encoded(t, `00 44 73 00000030`) // a described char, which is one level
+		for depth := 2; depth <= 101; depth++ {
+			value = around(value)
+			if depth < 100 {
+				continue
+			}
+			problems := Check(slices.Concat(encoded(t, `00 53 77`), value), BrokerJ())
+			require.Equal(t, depth == 100, slices.Contains(problems, Problem{"body", "go-amqp", "char: ends the link"}), "%s, %d deep: %v", name, depth, problems)
+		}
+	}
 }
 
 // An array of zero-width elements is valid AMQP [amqp 1.2], although go-amqp refuses it.

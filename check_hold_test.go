@@ -84,6 +84,16 @@ func TestCompleteTrustsTheFormThatThePeerNames(t *testing.T) {
 	assert.NoError(t, err)
 }
 
+// Brokers read x-opt-delivery-time only if it is a number.
+func TestCompleteRefusesATimestampAsDeliveryTime(t *testing.T) {
+	named, supported := RabbitMQ(), Artemis()
+	named.Delay, supported.Delay = DelayAbsolute, DelayRelative
+	for name, peer := range map[string]Peer{"form that only the Peer names": named, "form that only the product supports": supported} {
+		_, _, err := completed(t, Producer{Peer: peer}, &amqp.Message{Annotations: amqp.Annotations{AnnotationDeliveryTime: *afterSend(3_600_000)}})
+		assert.ErrorIs(t, err, ErrUnsupported, name)
+	}
+}
+
 func TestCompleteLeavesDelayToRabbitMQsPlugin(t *testing.T) {
 	m := &amqp.Message{Annotations: amqp.Annotations{"x-delay": 5000}, ApplicationProperties: map[string]any{propertyScheduledDelay: 5000}}
 	got, s, err := completed(t, Producer{Peer: RabbitMQ()}, m)

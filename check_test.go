@@ -483,6 +483,10 @@ func TestCheck(t *testing.T) {
 		{"similar keys", Artemis(), header + `00 53 72 c1 12 06 a3 02 "x-" 40 a3 03 "x-a" 40 a3 03 "x-A" 40` + body, nil},
 		{"invalid key in footer", Artemis(), header + body + `00 53 78 c1 05 02 a1 01 "a" 40`, []string{"footer: AMQP 1.0: key is string, not symbol"}},
 		{"truncated footer", Artemis(), header + body + `00 53 78 c1 03 02 a3 13`, []string{"footer: AMQP 1.0: unexpected EOF"}},
+		{"trailing data after an invalid key in footer", Artemis(), header + body + `00 53 78 c1 06 02 a1 01 "a" 40 40`, []string{
+			"footer: AMQP 1.0: key is string, not symbol", "footer: AMQP 1.0: unexpected trailing data (1 byte)"}},
+		{"truncated entry after an invalid key in footer", Artemis(), header + body + `00 53 78 c1 07 04 a1 01 "a" 40 a3 13`, []string{
+			"footer: AMQP 1.0: key is string, not symbol", "footer: AMQP 1.0: unexpected EOF"}},
 		{"invalid property name", Artemis(), header + `00 53 74 c1 05 02 a1 01 e9 40` + body, []string{
 			"application-properties: AMQP 1.0: key is not valid UTF-8",
 			"property \"\\xe9\": ActiveMQ Artemis: a key that is not a string, a malformed value or invalid UTF-8: selectors find no property of the message",

@@ -145,6 +145,7 @@ func TestPeerDestination(t *testing.T) {
 		{"prefix wins over the consumer's kind", prefixed, "t://a", UnknownKind, Queue, Destination{Kind: Topic, Name: "a"}},
 		{"queue prefix wins over the consumer's kind", RabbitMQ(), "/queues/a", UnknownKind, Topic, Destination{Kind: Queue, Name: "a"}},
 		{"short prefix", nested, "/a", UnknownKind, Topic, Destination{Kind: Queue, Name: "a"}},
+		{"topic prefix of one byte", Peer{TopicPrefix: "#"}, "#a", UnknownKind, Queue, Destination{Kind: Topic, Name: "a"}},
 		{"not decoded for a peer that does not encode", prefixed, "q://a%20b", UnknownKind, UnknownKind, Destination{Kind: Queue, Name: "a%20b"}},
 		{"space for a peer that does not encode", prefixed, "q://a b", UnknownKind, UnknownKind, Destination{Kind: Queue, Name: "a b"}},
 		{"longest prefix wins", nested, "/t/a", UnknownKind, Queue, Destination{Kind: Topic, Name: "a"}},

@@ -57,6 +57,7 @@ func TestValue(t *testing.T) {
 		{nil, "false", "-", "-", "-", "-", "-", "-", "none"},
 		{amqp.Null{}, "false", "-", "-", "-", "-", "-", "-", "none"},
 		{[]byte{1}, "-", "-", "-", "-", "-", "-", "-", "-"},
+		{[]byte("42"), "-", "-", "-", "-", "-", "-", "-", "-"}, // bytes are not text, even if they are digits
 		{[]any{}, "-", "-", "-", "-", "-", "-", "-", "-"},
 		{map[string]any{}, "-", "-", "-", "-", "-", "-", "-", "-"},
 		{struct{}{}, "-", "-", "-", "-", "-", "-", "-", "-"},
@@ -440,14 +441,18 @@ func TestUbyteArrays(t *testing.T) {
 	for _, row := range []struct{ wire, kind string }{
 		{`00 53 77 c1 0b 02 a1 01 "k"` + array, "a map"},
 		{`00 53 77 c1 0f 04 a1 01 "x" 40 a1 01 "k"` + array, "a map with other values"},
+		{`00 53 77 c1 15 04 a1 01 "x"` + array + `a1 01 "k"` + array, "a map with two arrays"},
 	} {
 		m, err := unmarshal(encoded(t, row.wire))
 		require.NoError(t, err, row.kind)
-		was := m.Value
+		was := must(unmarshal(encoded(t, row.wire))).Value
 		m.Annotations = amqp.Annotations{"x-opt-jms-msg-type": int8(MapMessage)}
 		values, err := Consumer{}.View(m, sentAt()).Map()
 		require.NoError(t, err)
 		require.Equal(t, any(want), values["k"], row.kind)
+		if x := values["x"]; x != nil {
+			require.Equal(t, any(want), x, row.kind)
+		}
 		require.Equal(t, was, m.Value, "%s: the message is unchanged", row.kind)
 	}
 	m, err = unmarshal(encoded(t, `00 53 76 c0 09 02 40`+array))
@@ -456,6 +461,10 @@ func TestUbyteArrays(t *testing.T) {
 	stream, err := Consumer{}.View(m, sentAt()).Stream()
 	require.NoError(t, err)
 	require.Equal(t, []any{nil, want}, stream)
+	twice := encoded(t, `00 53 76 c0 0f 02`+array+array)
+	m.Sequence = must(unmarshal(twice)).Sequence
+	require.Equal(t, []any{want, want}, must(Consumer{}.View(m, sentAt()).Stream()))
+	require.Equal(t, must(unmarshal(twice)).Sequence, m.Sequence, "the message is unchanged")
 
 	for _, value := range []string{`00 53 77` + array, `00 53 77 c1 0b 02 a1 01 "k"` + array, `00 53 74 c1 0b 02 a1 01 "k"` + array} {
 		m, err := unmarshal(encoded(t, value))
