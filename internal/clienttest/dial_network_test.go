@@ -160,6 +160,22 @@ func TestDialWeighsBothRefusalsOfVirtualHost(t *testing.T) {
 	})
 }
 
+func TestDialFailsIfEachFormOfVirtualHostReachesTheWrongProduct(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Product = ""
+		g.broker.Greet = func(l amqptest.Login) amqptest.Greeting {
+			product := "RabbitMQ"
+			if l.Hostname == "vhost:shop" {
+				product = artemisProduct
+			}
+			return amqptest.Greeting{Properties: map[string][]byte{"product": wire.AppendString(nil, product)}}
+		}
+		err := g.dialURL(rigURL + "/shop")
+		require.ErrorContains(t, err, "127.0.0.1:5672")
+		require.ErrorContains(t, err, "different products")
+	})
+}
+
 // Broker-J refuses a host name that is neither its own nor that of a virtual host, such as the name of a load balancer.
 func TestDialAdvisesToNameVirtualHost(t *testing.T) {
 	type row struct {
@@ -329,6 +345,26 @@ func TestClientGoesToBackupOnlyIfAllowed(t *testing.T) {
 			require.Equal(t, allowed, g.Connected())
 			require.Equal(t, allowed, len(backup.Logins()) > 0)
 		}
+	})
+}
+
+func TestClientForgetsBackupThatIsNoLongerNamed(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		former := g.secondBroker()
+		g.broker.Greet = func(l amqptest.Login) amqptest.Greeting {
+			if l.Connection == 0 {
+				return namingBackup()
+			}
+			return namingBackupAt(3)
+		}
+		g.options.Follow = func(string) bool { return true }
+		g.dial()
+		g.broker.Cut()
+		time.Sleep(time.Minute)
+		require.Len(t, g.broker.Logins(), 2)
+		g.crash()
+		time.Sleep(time.Minute)
+		require.Empty(t, former.Logins())
 	})
 }
 

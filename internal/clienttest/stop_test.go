@@ -2,6 +2,7 @@ package clienttest
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -41,4 +42,19 @@ func TestConsumeStopsSoonAfterGraceWhileTheUplinkStalls(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestStopReturnsTheGroupOfAHandlerThatFailsWithinGrace(t *testing.T) {
+	withTxRigs(t, kindsOfConsume(), func(t *testing.T, g *rig, consume consumeCall) {
+		g.broker.Product = brokerJProduct // on Artemis, a group stays unsettled
+		g.dial()
+		g.publish("q", "a/1")
+		err := consume(g.within(time.Second), g, &amqpjms.ConsumeOptions{}, func(context.Context, amqpjms.View) error {
+			time.Sleep(2 * time.Second)
+			return errors.New("has failed")
+		})
+		require.NoError(t, err)
+		require.Equal(t, 1, g.outcomes(""), "the message is settled, not left to the end of its link")
+		require.Equal(t, []string{"a/1"}, g.queued("q"))
+	})
 }

@@ -422,6 +422,22 @@ func TestConsumeTxGivesUpOneOfIdenticalMessagesForOneRefusal(t *testing.T) {
 	})
 }
 
+func TestConsumeTxGivesEachOfIdenticalMessagesItsOwnAttempts(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", "tick")
+		o := deadAfter(3)
+		o.Backoff = func(int) time.Duration { return time.Minute }
+		g.consumeTx(o, func(context.Context, *amqpjms.Tx, amqpjms.View) error { return errors.New("has failed") })
+		time.Sleep(90 * time.Second)
+		require.Len(t, g.calls(), 2)
+		g.publish("q", "tick")
+		time.Sleep(10 * time.Minute)
+		require.Len(t, g.stored("dead"), 2)
+		require.Len(t, g.calls(), 2*o.Attempts)
+	})
+}
+
 func TestConsumeTxHandlesALookAlikeOfACommitInDoubt(t *testing.T) {
 	withTxRig(t, func(t *testing.T, g *rig) {
 		g.broker.Commit = func([][]byte) []byte { return amqptest.NoAnswer() }

@@ -151,6 +151,25 @@ func TestTransactWaitsForABrieflyBlockedQueue(t *testing.T) {
 	})
 }
 
+func TestTransactWaitsForABlockedQueueFromTheLastMessageItTook(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		g.broker.Answer = func(a amqptest.Attach) amqptest.Answer {
+			return amqptest.Answer{Blocked: a.Address == "full" || a.Address == "filling"}
+		}
+		g.dial()
+		start := time.Now()
+		err := g.transact(sending("x", "full"))
+		require.ErrorContains(t, err, "takes no messages")
+		patience := time.Since(start)
+
+		start = time.Now()
+		time.AfterFunc(patience/4, func() { g.broker.Grant("filling", 1) })
+		err = g.transact(sending("x", "filling", "filling"))
+		require.ErrorContains(t, err, "takes no messages")
+		require.InEpsilon(t, patience/4+patience, time.Since(start), 0.1)
+	})
+}
+
 // The Client declares a second transaction to see whether the broker still responds.
 func TestTransactFindsABlockedQueueIfASecondTransactionIsRefused(t *testing.T) {
 	withTxRig(t, func(t *testing.T, g *rig) {
