@@ -21,6 +21,10 @@ type Broker struct {
 	// Outcome returns the encoded delivery state for a received message. If nil, it is accepted.
 	Outcome func(address string, message []byte) []byte
 
+	// Lag returns how long a received message waits until the broker stores and answers it. Other frames do not
+	// wait meanwhile, as with a full queue on ActiveMQ Classic. It may be nil.
+	Lag func(address string) time.Duration
+
 	// Commit returns the outcome of a commit of these messages. Accepted and NoAnswer commit, and any
 	// other rolls back. If nil, it is accepted.
 	Commit func(messages [][]byte) []byte

@@ -103,6 +103,19 @@ func (c *connection) Transfer(p *protocol.Link, t protocol.Transfer) {
 	if l.received%(window/2) == 0 && !l.answer.Blocked {
 		l.Grant(window)
 	}
+	if b.Lag == nil {
+		l.take(b, t)
+		return
+	}
+	time.AfterFunc(b.Lag(l.Address), func() {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		l.take(b, t)
+	})
+}
+
+// take stores and answers a received message.
+func (l *link) take(b *Broker, t protocol.Transfer) {
 	state := Accepted()
 	if b.Outcome != nil {
 		state = b.Outcome(l.Address, t.Message)

@@ -44,6 +44,7 @@ func TestSteadyState(t *testing.T) {
 		"ever new groups":   {messages, pause, everNewGroups},
 		"requests":          {messages, pause, requests},
 		"redeliveries":      {messages, pause, redeliveries},
+		"waiting letters":   {messages, heartbeat, waitingLetters},
 		"Transact":          {messages, pause, transactedSends},
 		"ConsumeTx":         {messages, pause, transactedDeliveries},
 		"an idle month":     {int(month / heartbeat / 3), heartbeat, heartbeats},
@@ -131,6 +132,21 @@ func redeliveries(g *rig, done *atomic.Int64) func(int) error {
 		return err
 	})
 	return g.deliverNumbered
+}
+
+// The dead-letter queue takes one copy of each letter, and then neither answers nor grants more credit.
+func waitingLetters(g *rig, done *atomic.Int64) func(int) error {
+	g.broker.NeverSettles = true
+	g.dial()
+	g.publishPoison(4, 0)
+	g.serve("q", &amqpjms.ConsumeOptions{Handlers: 4, DeadLetter: amqpjms.Queue.Named("dead"), Backoff: func(int) time.Duration { return 0 }}, givingUp)
+	g.broker.Grant("dead", 0)
+	time.Sleep(time.Second) // so that goroutines are always counted in the middle of a try
+	return func(int) error {
+		g.broker.Heartbeat()
+		done.Add(1)
+		return nil
+	}
 }
 
 // Each kind of transaction has a row of its own. If two ran at once, the Client would attach links for the second.

@@ -1,0 +1,178 @@
+package clienttest
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/stretchr/testify/require"
+)
+
+// A copy that has timed out after 30 s still arrives. If each retry sent another, later copies would time out too.
+func TestSlowDeadLetters(t *testing.T) {
+	const letters, mostCopies = 60, 66
+	type row struct {
+		handlers    int
+		slowLink    bool          // otherwise the queue is slow
+		each, pause time.Duration // the time for each copy, and an extra wait at the tenth
+	}
+	rows := map[string]row{}
+	for _, handlers := range []int{1, 4, 16} {
+		for what, slowLink := range map[string]bool{"queue": false, "link": true} {
+			name := fmt.Sprintf("Handlers %d, %s takes ", handlers, what)
+			rows[name+"20 s"] = row{handlers, slowLink, 20 * time.Second, 0}
+			rows[name+"40 s"] = row{handlers, slowLink, 40 * time.Second, 0}
+			rows[name+"a minute once"] = row{handlers, slowLink, 20 * time.Second / time.Duration(handlers), time.Minute} // otherwise all are in time
+		}
+	}
+	withRigs(t, rows, func(t *testing.T, g *rig, r row) {
+		copies := 0
+		nextCopy := func() time.Duration {
+			copies++
+			if copies == 10 {
+				return r.each + r.pause
+			}
+			return r.each
+		}
+		size := 0
+		if r.slowLink {
+			size = 200_000 // only two copies fit in the transport's queue
+			g.wrapSockets(func(conn net.Conn) net.Conn { return slowUplink(conn, size, nextCopy) })
+		} else {
+			free := time.Now()
+			g.broker.Lag = func(string) time.Duration {
+				lag := max(time.Until(free), 0) + nextCopy()
+				free = time.Now().Add(lag)
+				return lag
+			}
+		}
+		g.dial()
+		want := g.publishPoison(letters, size)
+		start := time.Now()
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Handlers: r.handlers, DeadLetter: amqpjms.Queue.Named("dead")}, givingUp)
+		for g.consumer().GivenUp < letters && time.Since(start) < 59*time.Minute {
+			time.Sleep(time.Second)
+		}
+		took := time.Since(start)
+		time.Sleep(24 * time.Hour) // for the duplicates
+		got := g.deadTexts()
+		t.Logf("%d copies, and the last letter has moved after %v", len(got), took)
+		require.LessOrEqual(t, len(got), mostCopies)
+		require.LessOrEqual(t, took, mostCopies*r.each+r.pause)
+		require.True(t, slices.Equal(want, slices.Compact(got)), "the dead letters differ from the originals")
+		require.Empty(t, g.stored("q"))
+	})
+}
+
+// A job's one letter is tried at 0 s and 30.1 s, and both tries send a copy. The third try, at 60.3 s, is the first to wait.
+func TestLateAnswerToDeadLetter(t *testing.T) {
+	const s = time.Second
+	type answer struct {
+		after time.Duration
+		state []byte
+	}
+	lost, accepted, rejected := answer{0, amqptest.NoAnswer()}, amqptest.Accepted(), amqptest.Rejected()
+	type row struct {
+		answers []answer   // to the first copies; the others are accepted at once
+		at70s   func(*rig) // may be nil
+		backoff time.Duration
+		copies  int
+		ends    time.Duration // to the second
+	}
+	withRigs(t, map[string]row{
+		"accepted during the backoff":   {answers: []answer{{35 * s, accepted}}, backoff: 10 * s, copies: 1, ends: 40 * s},
+		"rejected during the backoff":   {answers: []answer{{35 * s, rejected}}, backoff: 10 * s, copies: 2, ends: 40 * s},
+		"accepted during the wait":      {answers: []answer{{70 * s, accepted}, lost}, copies: 2, ends: 70 * s},
+		"rejected during the wait":      {answers: []answer{{70 * s, rejected}, lost}, copies: 3, ends: 70 * s},
+		"released during the wait":      {answers: []answer{{70 * s, amqptest.Released()}, lost}, copies: 3, ends: 70 * s},
+		"modified during the wait":      {answers: []answer{{70 * s, amqptest.Modified()}, lost}, copies: 3, ends: 70 * s},
+		"the first answer is lost":      {answers: []answer{lost}, copies: 2, ends: 30 * s},
+		"two answers are lost":          {answers: []answer{lost, lost}, backoff: 10 * s, copies: 3, ends: 640 * s},
+		"answers are lost for an hour":  {answers: slices.Repeat([]answer{lost}, 7), backoff: 10 * s, copies: 8, ends: 3640 * s},
+		"a later message has an answer": {answers: []answer{lost, lost}, at70s: func(g *rig) { _ = g.sendText("dead", "other") }, copies: 3, ends: 90 * s},
+		"the broker closes the sender":  {answers: []answer{lost, lost}, at70s: func(g *rig) { g.broker.Detach("dead") }, copies: 3, ends: 70 * s},
+		"the connection drops":          {answers: []answer{lost, lost}, at70s: func(g *rig) { g.broker.Cut() }, copies: 3, ends: 70 * s},
+		"other senders fill the cache": {answers: []answer{{80 * s, accepted}, lost}, copies: 2, ends: 80 * s, at70s: func(g *rig) {
+			for _, queue := range numbered("other", 200) {
+				require.NoError(g.t, g.sendText(queue, "other"))
+			}
+		}},
+	}, func(t *testing.T, g *rig, r row) {
+		answers, due := r.answers, map[int64][]byte{}
+		g.broker.Lag = func(string) time.Duration {
+			a := answer{0, accepted}
+			if len(answers) > 0 {
+				a, answers = answers[0], answers[1:]
+			}
+			due[time.Now().Add(a.after).UnixNano()] = a.state
+			return a.after
+		}
+		g.broker.Outcome = func(string, []byte) []byte { return due[time.Now().UnixNano()] }
+		g.dial()
+		want := g.publishPoison(1, 0)
+		o := &amqpjms.ConsumeOptions{Limit: 1, DeadLetter: amqpjms.Queue.Named("dead")}
+		if r.backoff > 0 {
+			o.Backoff = func(int) time.Duration { return r.backoff }
+		}
+		start := time.Now()
+		ended := inBackground(func() error { return g.Consume(g.within(2*time.Hour), fromQueue("q"), o, givingUp) })
+		if r.at70s != nil {
+			time.Sleep(70 * s)
+			r.at70s(g)
+		}
+		require.NoError(t, <-ended)
+		require.Equal(t, r.ends, time.Since(start).Truncate(s))
+		require.Equal(t, r.copies, g.frames("transfer", "poison"))
+		require.Equal(t, want, g.deadTexts())
+		require.Empty(t, g.stored("q"))
+	})
+}
+
+// slowUplink relays a connection to the broker. A poison message's padding, of size bytes, takes as long as lag says.
+// Other bytes take no time, because go-amqp closes under a mutex, which stops virtual time.
+func slowUplink(broker net.Conn, size int, lag func() time.Duration) net.Conn {
+	here, there := net.Pipe()
+	relay := func(to, from net.Conn) {
+		_, _ = io.Copy(to, from) // until either side closes
+		to.Close()
+	}
+	go relay(there, broker)
+	var perByte time.Duration
+	go relay(hookedConn{broker, func(b []byte) {
+		if bytes.Contains(b, []byte("poison")) {
+			perByte = lag() / time.Duration(size)
+		}
+		time.Sleep(time.Duration(bytes.Count(b, []byte("~"))) * perByte)
+	}}, there)
+	return here
+}
+
+func givingUp(context.Context, amqpjms.View) error { return amqpjms.Permanent(io.EOF) }
+
+// publishPoison stores n messages in the queue q, and returns their texts in sorted order.
+func (g *rig) publishPoison(n, padding int) (texts []string) {
+	for i := range n {
+		texts = append(texts, fmt.Sprintf("poison %03d %s", i, strings.Repeat("~", padding)))
+	}
+	g.publish("q", texts...)
+	return texts
+}
+
+// deadTexts returns the sorted texts of the poison messages in the queue dead.
+func (g *rig) deadTexts() (texts []string) {
+	for _, m := range g.stored("dead") {
+		if text, _ := m.Value.(string); strings.HasPrefix(text, "poison") {
+			texts = append(texts, text)
+		}
+	}
+	slices.Sort(texts)
+	return texts
+}
