@@ -63,3 +63,19 @@ func (e brokenError) Is(target error) (matches bool) {
 	_ = catch("", func() { matches = errors.Is(e.own, target) })
 	return matches
 }
+
+// Permanent marks a handler's error to say that retrying cannot help, so that [Client.Consume] gives up on
+// the message immediately. The result wraps err and matches [ErrPermanent]. Permanent returns nil if err is
+// nil.
+func Permanent(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &permanentError{err}
+}
+
+type permanentError struct{ err error }
+
+func (e *permanentError) Error() string        { return e.err.Error() }
+func (e *permanentError) Unwrap() error        { return e.err }
+func (e *permanentError) Is(target error) bool { return target == ErrPermanent }
