@@ -89,7 +89,8 @@ func (h *holding) run() {
 }
 
 // check requires that the last lap delivered every message once, and each group in order and to one
-// consumer at a time. It also requires that the consumers were busy and that groups blocked.
+// consumer at a time. It also requires that the consumers were busy and that groups blocked
+// more than a quarter of the messages.
 func (h *holding) check(tb testing.TB) {
 	last := map[int32]int{} // the turn of each group's latest delivery
 	delivered, overtaken, highest := 0, 0, int32(0)

@@ -19,6 +19,7 @@ import (
 )
 
 // The first try of each dead letter blocks for 30 s, so the brokers run at once, and count as one parallel test.
+// The test takes about 90 s.
 func TestClientDrainsFullBroker(t *testing.T) {
 	t.Parallel()
 	var running sync.WaitGroup

@@ -148,6 +148,7 @@ func hasNullAnnotation(encoded []byte) bool {
 	return false
 }
 
+// This test sends every twelfth message of the fixtures, or all of them with AMQPJMS_LONG=1.
 func TestClientWiresRecorded(t *testing.T) {
 	var wires [][]byte
 	for similar := range slices.Chunk(recordedWires(t), testsize.Pick(12, 1)) {

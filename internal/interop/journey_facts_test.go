@@ -51,7 +51,7 @@ type traveler struct {
 	name string // in the property "name"
 	journeyFacts
 	timestamp, deliveryTime journeySpan
-	mayVanish, mayRepeat    bool // by one of the exceptions in README.md
+	mayVanish, mayRepeat    bool // see TestJourneys for the exceptions
 }
 
 // An arrivedTraveler is a message that Go has received, and can pass on.
@@ -75,6 +75,13 @@ func (tr traveler) arrivedAs(got journeyReading, from amqpjms.Peer) arrivedTrave
 }
 
 // differences lists what is wrong with a reading of the traveler.
+//
+// A message is early if the test gets it before its delivery time, so what that proves depends on the route:
+//   - Go notes the time in its handler. In a redelivery that is the second delivery, and after the kill the consumer
+//     starts only once the broker is back. The delivery that leads to a dead letter is not timed.
+//   - The test fetches from Qpid JMS only after it has sent everything and finished the earlier routes. Most delays
+//     are over by then, so an early message usually goes unnoticed. Its JMSDeliveryTime is still checked.
+//   - A message with the delay journeyNever is early for both readers if it arrives at all.
 func (tr traveler) differences(got journeyReading) (wrong []string) {
 	if got.journeyFacts != tr.journeyFacts {
 		wrong = append(wrong, fmt.Sprintf("changed:\n got %+v\nwant %+v", got.journeyFacts, tr.journeyFacts))

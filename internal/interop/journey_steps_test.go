@@ -146,6 +146,7 @@ func (v *journeyVisit) giveUpAndReturn(t *testing.T, r, dead *journeyRoute, dead
 }
 
 // journeyKill fills queues with messages that are new or passed on, kills the broker, and reads them.
+// The kill may lose a non-persistent message, and Classic may repeat a delayed message that was due before the kill.
 func journeyKill(t *testing.T, v *journeyVisit, delivered []arrivedTraveler) {
 	routes := v.wayRoutes(t, plainQueue)
 	v.passEach(t, delivered, routes)

@@ -15,7 +15,9 @@ const (
 	journeyLongDelay  = 15 * time.Second
 )
 
-// TestJourneys follows ordinary messages through their later life. See README.md.
+// TestJourneys follows ordinary messages through their later life, on brokers that store them on disk.
+// Each message must arrive once, whole and not early, and Go and Qpid JMS must read what its sender set.
+// The comments on passOn, journeyRejected and journeyKill give the exceptions.
 func TestJourneys(t *testing.T) {
 	t.Parallel()
 	var hosts []*journeyHost

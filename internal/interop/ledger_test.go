@@ -26,6 +26,12 @@ import (
 
 // TestLedger sends and consumes persistent messages with Clients while connections, brokers, handlers
 // and consumers fail, and accounts for every message.
+// It fails unless all of this holds:
+//   - A message whose Send returned nil is handled or dead-lettered, and is dead-lettered only if the Client gave up on it.
+//   - A message that was reported as not sent never left the Client, and no message left it twice.
+//   - The messages of a group are handled one at a time, in the order in which they arrived on their link. Classic and
+//     Broker-J sometimes deliver a message ahead of an earlier, unfinished one, which the test only counts.
+//   - No connection or goroutine is left after Close.
 func TestLedger(t *testing.T) {
 	t.Run("single", func(t *testing.T) { testLedger(t, startLedger) })
 	t.Run("batches", func(t *testing.T) { testLedger(t, startBatchLedger) })
@@ -359,6 +365,7 @@ func (r *ledgerRun) failOver(traffic func()) {
 }
 
 // killConsumer ends the consumer as a crash would: handlers stop halfway and nothing more is settled.
+// The kill is simulated within the test's process, and the connection ends without another byte.
 func (r *ledgerRun) killConsumer(traffic func()) {
 	r.consumer.dying.Store(true)
 	traffic()

@@ -78,6 +78,7 @@ func (b txBook) logTotals(t *testing.T) {
 }
 
 // auditExactlyOnce requires that each input has the one result that its handler asked for.
+// The input must have left its queue, and have either both outputs once, or one dead letter and no output.
 func (b txBook) auditExactlyOnce(t *testing.T) {
 	var wrong, repeated int
 	for i, e := range b {

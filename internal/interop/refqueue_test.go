@@ -22,6 +22,10 @@ import (
 
 // Qpid JMS plays the same steps on the reference queue and on Broker-J. It must get the same
 // messages with the same delivery counts, except where a documented deviation explains the result.
+// A naive model must predict both queues at every step, and names each difference by its row in testdata/deviations.md.
+//
+// Messages are non-persistent, consumers have no prefetch, and rollback is left to the tests of internal/refqueue.
+// To play one scenario, pass -run 'TestReferenceQueue/^random-7$'.
 func TestReferenceQueue(t *testing.T) {
 	scenarios, seeds := writtenQueueScenarios(t), uint64(54)
 	if os.Getenv("AMQPJMS_LONG") != "" {

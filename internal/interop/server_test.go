@@ -110,7 +110,7 @@ func (l lasting) TempDir() string {
 	return dir
 }
 
-// embedded configures a broker that has a Java main class. README.md lists the options.
+// embedded configures a broker that has a Java main class. The comment on each class lists its options.
 func embedded(t testing.TB, class string, options ...string) *server {
 	t.Helper()
 	return embeddedAt(strconv.Itoa(freePort(t)), class, options...)

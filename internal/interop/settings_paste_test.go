@@ -1,6 +1,7 @@
 //go:build interop
 
-// This file starts brokers with the blocks of settings in the manual.
+// This file starts brokers with the blocks of settings in the manual. It applies them as a user would, and
+// changes only the listening address, paths, and the name and type of RabbitMQ's queue.
 
 package interop
 

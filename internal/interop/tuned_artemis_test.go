@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// This test needs Artemis 2.31 or later. INTEROP_OLD=artemis-2.31.2 selects that release.
 func TestTunedArtemis(t *testing.T) {
 	t.Parallel()
 	c := artemis().withXML(t, "ConfiguredArtemis", "tuned-artemis.xml", []string{recommended(t, "artemis.md")})
