@@ -24,6 +24,7 @@ import (
 // frames, by Send and by Forward, with and without a delay. Check must say what the broker does with the frames, no
 // more and no less, and the Client must refuse exactly what would do harm. Frames that arrive are also handed back, and
 // left in a queue while the broker is killed. CENSUS selects cases by a regular expression.
+// Each broker has 800 to 1,150 cases.
 func TestCensus(t *testing.T) {
 	t.Parallel()
 	for _, b := range []broker{installedArtemis(), schedulingActiveMQ(), installedBrokerJ(), installedRabbitMQ()} {

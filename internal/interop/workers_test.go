@@ -613,7 +613,6 @@ func (o stopped) String() string {
 }
 
 // shutDown stops Workers while messages arrive. The next run handles exactly the rest, in order.
-// Classic and Artemis do not answer a drain without credit, so their time includes the 100 ms that Run waits.
 func shutDown(t *testing.T, s *site, q node, messages int) (o stopped) {
 	const handlers, held, groups, grace = 16, 100, 40, 5 * time.Second
 	o.messages = messages
