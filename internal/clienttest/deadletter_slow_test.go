@@ -73,6 +73,7 @@ func TestSlowDeadLetters(t *testing.T) {
 }
 
 // A job's one letter is tried at 0 s and 30.1 s, and both tries send a copy. The third try, at 60.3 s, is the first to wait.
+// With a backoff of 10 s, a try starts every 40 s, and probes are at least 630 s apart, then 660 s, and so on.
 func TestLateAnswerToDeadLetter(t *testing.T) {
 	const s = time.Second
 	type answer struct {
@@ -95,8 +96,8 @@ func TestLateAnswerToDeadLetter(t *testing.T) {
 		"released during the wait":      {answers: []answer{{70 * s, amqptest.Released()}, lost}, copies: 3, ends: 70 * s},
 		"modified during the wait":      {answers: []answer{{70 * s, amqptest.Modified()}, lost}, copies: 3, ends: 70 * s},
 		"the first answer is lost":      {answers: []answer{lost}, copies: 2, ends: 30 * s},
-		"two answers are lost":          {answers: []answer{lost, lost}, backoff: 10 * s, copies: 3, ends: 640 * s},
-		"answers are lost for an hour":  {answers: slices.Repeat([]answer{lost}, 7), backoff: 10 * s, copies: 8, ends: 3640 * s},
+		"two answers are lost":          {answers: []answer{lost, lost}, backoff: 10 * s, copies: 3, ends: (40 + 640) * s},
+		"answers are lost for an hour":  {answers: slices.Repeat([]answer{lost}, 7), backoff: 10 * s, copies: 8, ends: (40 + 640 + 680 + 720 + 720 + 760 + 800) * s},
 		"a later message has an answer": {answers: []answer{lost, lost}, at70s: func(g *rig) { _ = g.sendText("dead", "other") }, copies: 3, ends: 90 * s},
 		"the broker closes the sender":  {answers: []answer{lost, lost}, at70s: func(g *rig) { g.broker.Detach("dead") }, copies: 3, ends: 70 * s},
 		"the connection drops":          {answers: []answer{lost, lost}, at70s: func(g *rig) { g.broker.Cut() }, copies: 3, ends: 70 * s},
@@ -136,23 +137,76 @@ func TestLateAnswerToDeadLetter(t *testing.T) {
 	})
 }
 
-// slowUplink relays a connection to the broker. A poison message's padding, of size bytes, takes as long as lag says.
-// Other bytes take no time, because go-amqp closes under a mutex, which stops virtual time.
-func slowUplink(broker net.Conn, size int, lag func() time.Duration) net.Conn {
-	here, there := net.Pipe()
-	relay := func(to, from net.Conn) {
-		_, _ = io.Copy(to, from) // until either side closes
-		to.Close()
-	}
-	go relay(there, broker)
-	var perByte time.Duration
-	go relay(hookedConn{broker, func(b []byte) {
-		if bytes.Contains(b, []byte("poison")) {
-			perByte = lag() / time.Duration(size)
+// The letter that the broker never answers retries just ahead of the other, and must not take every probe.
+func TestDeadLettersShareTheProbes(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		start := time.Now()
+		g.broker.Outcome = func(_ string, m []byte) []byte {
+			if bytes.Contains(m, []byte("never")) || time.Since(start) < 100*time.Second {
+				return amqptest.NoAnswer()
+			}
+			return amqptest.Accepted()
 		}
-		time.Sleep(time.Duration(bytes.Count(b, []byte("~"))) * perByte)
-	}}, there)
-	return here
+		g.dial()
+		g.publish("q", "never")
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Handlers: 2, DeadLetter: amqpjms.Queue.Named("dead")}, givingUp)
+		time.Sleep(5 * time.Second)
+		want := g.publishPoison(1, 0)
+		time.Sleep(25 * time.Minute)
+		require.Equal(t, want, g.deadTexts())
+	})
+}
+
+// The broker refuses the copies of 0 s and 30.1 s late, and accepts later ones at once. The stop comes at 70 s, while
+// the third try waits. Another copy is worth the risk of a duplicate only if the message cannot return to the broker.
+func TestStopWhileDeadLetterWaits(t *testing.T) {
+	type row struct {
+		preSettled bool
+		refusal    time.Duration
+	}
+	withRigs(t, map[string]row{
+		"refused":                 {false, 85 * time.Second},
+		"pre-settled, refused":    {true, 85 * time.Second},
+		"pre-settled, unanswered": {true, time.Hour},
+	}, func(t *testing.T, g *rig, r row) {
+		start, isLate := time.Now(), true
+		g.broker.Lag = func(string) time.Duration {
+			isLate = time.Since(start) < time.Minute
+			if isLate {
+				return r.refusal
+			}
+			return 0
+		}
+		g.broker.Outcome = func(string, []byte) []byte {
+			if isLate {
+				return amqptest.Rejected()
+			}
+			return amqptest.Accepted()
+		}
+		g.dial()
+		want, from := g.publishPoison(1, 0), amqpjms.Consumer{Destination: amqpjms.Queue.Named("q"), PreSettled: r.preSettled}
+		require.NoError(t, g.Consume(g.within(70*time.Second), from, &amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named("dead")}, givingUp))
+		if r.preSettled {
+			require.Equal(t, want, g.deadTexts())
+		} else {
+			require.Empty(t, g.deadTexts())
+			require.Equal(t, want, g.queued("q"))
+		}
+	})
+}
+
+func TestLateRefusalOfDeadLetterIsReported(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Lag = func(string) time.Duration { return 40 * time.Second }
+		g.broker.Outcome = func(string, []byte) []byte { return amqptest.RejectedWith("x:no-room") }
+		g.dial()
+		g.publishPoison(1, 0)
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named("dead")}, givingUp)
+		time.Sleep(2 * time.Minute)
+		require.Contains(t, g.logs.String(), "x:no-room")
+		require.Positive(t, g.Status().NotSent)
+		require.Equal(t, 1, g.consumer().Held)
+	})
 }
 
 func givingUp(context.Context, amqpjms.View) error { return amqpjms.Permanent(io.EOF) }
@@ -175,4 +229,23 @@ func (g *rig) deadTexts() (texts []string) {
 	}
 	slices.Sort(texts)
 	return texts
+}
+
+// slowUplink relays a connection to the broker. A poison message's padding, of size bytes, takes as long as lag says.
+// Other bytes take no time, because go-amqp closes under a mutex, which stops virtual time.
+func slowUplink(broker net.Conn, size int, lag func() time.Duration) net.Conn {
+	here, there := net.Pipe()
+	relay := func(to, from net.Conn) {
+		_, _ = io.Copy(to, from) // until either side closes
+		to.Close()
+	}
+	go relay(there, broker)
+	var perByte time.Duration
+	go relay(hookedConn{broker, func(b []byte) {
+		if bytes.Contains(b, []byte("poison")) {
+			perByte = lag() / time.Duration(size)
+		}
+		time.Sleep(time.Duration(bytes.Count(b, []byte("~"))) * perByte)
+	}}, there)
+	return here
 }
