@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/Azure/go-amqp"
 	"github.com/stretchr/testify/require"
 )
 
@@ -83,4 +84,46 @@ func TestStringBodyAgreesWithBody(t *testing.T) {
 		}
 	}
 	require.Greater(t, min(valid, invalid), 500)
+}
+
+func TestPayloadReadsDataThatValueRepeats(t *testing.T) {
+	abc := []byte("abc")
+	for name, test := range map[string]struct {
+		m    amqp.Message
+		want []byte // nil for an error
+	}{
+		"as a binary":       {amqp.Message{Data: [][]byte{abc}, Value: abc}, abc},
+		"as a string":       {amqp.Message{Data: [][]byte{abc}, Value: "abc"}, abc},
+		"behind a pointer":  {amqp.Message{Data: [][]byte{abc}, Value: &abc}, abc},
+		"with a footer":     {amqp.Message{Data: [][]byte{abc}, Value: abc, Footer: amqp.Annotations{"x-a": "b"}}, abc},
+		"annotated as text": {amqp.Message{Data: [][]byte{abc}, Value: abc, Annotations: amqp.Annotations{AnnotationMessageKind: int8(TextMessage)}}, abc},
+		"empty":             {amqp.Message{Data: [][]byte{nil}, Value: []byte{}}, []byte{}},
+		"other bytes":       {amqp.Message{Data: [][]byte{abc}, Value: []byte("abd")}, nil},
+		"other text":        {amqp.Message{Data: [][]byte{abc}, Value: "ab"}, nil},
+		"a number":          {amqp.Message{Data: [][]byte{nil}, Value: int32(0)}, nil},
+		"two data sections": {amqp.Message{Data: [][]byte{abc, abc}, Value: abc}, nil},
+		"a sequence too":    {amqp.Message{Data: [][]byte{abc}, Value: abc, Sequence: [][]any{{"a"}}}, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := must(test.m.MarshalBinary())
+			for form, v := range map[string]View{"decoded": {Message: &test.m}, "encoded": Consumer{}.ViewRaw(parseRaw(t, b), sentAt())} {
+				got, err := v.Payload()
+				require.Equal(t, test.want, got, form)
+				require.Equal(t, test.want == nil, err != nil, "%s: %v", form, err)
+				require.Error(t, errorOnly(v.Bytes()), form)
+			}
+			require.True(t, slices.ContainsFunc(Check(b, Artemis()), func(p Problem) bool { return p.In == "body" && p.Who == whoAMQP }))
+		})
+	}
+}
+
+// Artemis can join the bytes of two messages in one transfer.
+func TestPayloadRefusesMoreAfterRepeatedData(t *testing.T) {
+	const data, value, footer = `00 53 75 a0 01 "a" `, `00 53 77 a0 01 "a" `, `00 53 78 c1 01 00 `
+	for name, rest := range map[string]string{"a header": `00 53 70 45`, "data": data, "a value": value, "data after a footer": footer + data, "a stray byte": `00`} {
+		t.Run(name, func(t *testing.T) {
+			_, err := Consumer{}.ViewRaw(parseRaw(t, encoded(t, data+value+rest)), sentAt()).Payload()
+			require.ErrorAs(t, err, new(*WireError))
+		})
+	}
 }
