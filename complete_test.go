@@ -409,3 +409,19 @@ func TestCompleteRefusesAnInvalidTextOfAnyKind(t *testing.T) {
 		assert.ErrorContains(t, err, "not valid UTF-8", "kind %v", kind)
 	}
 }
+
+// Classic ignores a delay beside a timestamp property, however old the message is.
+func TestCompleteChecksNewDelayOfOldMessage(t *testing.T) {
+	for _, form := range []DelayForm{DelayAbsolute, DelayRelative, DelayProperty} {
+		t.Run(form.String(), func(t *testing.T) {
+			p, created := Producer{Peer: ActiveMQ(), DeliveryDelay: time.Minute}, sentAt().Add(-time.Hour)
+			p.Peer.Delay = form
+			m := &amqp.Message{Value: "text", Properties: &amqp.MessageProperties{CreationTime: &created}, ApplicationProperties: map[string]any{"p": created}}
+			require.ErrorIs(t, errorOnly(p.Complete(m, sentAt())), ErrUnsupported)
+
+			m.ApplicationProperties["p"] = created.UnixMilli()
+			require.NoError(t, errorOnly(p.Complete(m, sentAt())))
+			require.Equal(t, &created, m.Properties.CreationTime)
+		})
+	}
+}
