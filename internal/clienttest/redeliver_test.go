@@ -61,6 +61,24 @@ func TestRedeliverDoesNotSpinOrHoldUpOthers(t *testing.T) {
 	})
 }
 
+// A broker raises the delivery count, so the Client must recognize a message whose bytes have changed.
+func TestRedeliverWaitsAnotherStepEachTime(t *testing.T) {
+	withRigs(t, map[string]amqpjms.Peer{
+		"Artemis": amqpjms.Artemis(), "Classic": amqpjms.ActiveMQ(), "Broker-J": amqpjms.BrokerJ(), "RabbitMQ": amqpjms.RabbitMQ(),
+	}, func(t *testing.T, g *rig, peer amqpjms.Peer) {
+		g.options.Peer, g.broker.Redeliver = peer, counted
+		g.dial()
+		g.publish(must(peer.Address(amqpjms.Queue.Named("q"))), "again")
+		var waits []int64 // in milliseconds
+		last := time.Now()
+		require.NoError(t, <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 1}, func(ctx context.Context, v amqpjms.View) error {
+			waits, last = append(waits, time.Since(last).Milliseconds()), time.Now()
+			return handingBack(9)(ctx, v)
+		}))
+		require.Equal(t, []int64{0, 25, 50, 75, 100, 125, 150, 175}, waits[1:])
+	})
+}
+
 func TestRedeliverHandsBackAWholeBatch(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.broker.Redeliver = counted
