@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// A commitPace measures how long commits and listener calls take. One goroutine calls the listener for all committed
+// A commitTiming measures how long commits and listener calls take. One goroutine calls the listener for all committed
 // messages, so a slow listener could make a stop exceed Grace. To prevent that, the commitQueue limits the size of each
 // commit and makes handlers wait.
-type commitPace struct {
+type commitTiming struct {
 	failures int64         // failed commits, counted per message
 	calls    int64         // listener calls so far
 	callTime time.Duration // total duration of the listener calls

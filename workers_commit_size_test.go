@@ -8,7 +8,7 @@ import (
 )
 
 // On a 32-bit system, an int counter would overflow and block the handlers forever.
-func TestPaceCountsBeyond32Bits(t *testing.T) {
+func TestCommitTimingCountsBeyond32Bits(t *testing.T) {
 	q := &commitQueue{run: &workRun{workSetup: workSetup{Workers: &Workers{Grace: defaultGrace}, listener: func(View, error) {}}}}
 	for _, calls := range []int64{math.MaxInt32, math.MaxInt32 + 1} {
 		q.calls = calls
