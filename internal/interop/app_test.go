@@ -64,6 +64,7 @@ func (a *app) connect(t testing.TB, url string) {
 type command struct {
 	Op                string `json:"op"`
 	URL               string `json:"url,omitempty"`
+	ClientID          string `json:"clientID,omitempty"`
 	Kind              string `json:"kind,omitempty"`
 	Destination       *value `json:"destination,omitempty"`
 	Consumer          string `json:"consumer,omitempty"`

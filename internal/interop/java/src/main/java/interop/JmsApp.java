@@ -87,7 +87,7 @@ public final class JmsApp {
     private void run(JsonNode command, ObjectNode answer) throws Exception {
         String op = command.path("op").asText();
         switch (op) {
-            case "connect" -> connect(command.path("url").textValue());
+            case "connect" -> connect(command.path("url").textValue(), command.path("clientID").textValue());
             case "temporary" -> answer.set("destination", temporary(command.path("kind").asText()));
             case "send" -> answer.set("observed", send(command));
             case "subscribe" -> subscribe(command);
@@ -106,10 +106,13 @@ public final class JmsApp {
         }
     }
 
-    private void connect(String url) throws JMSException {
+    private void connect(String url, String clientID) throws JMSException {
         close();
         step = "connect";
         connection = factory(url).createConnection();
+        if (clientID != null) {
+            connection.setClientID(clientID);
+        }
         connection.start();
     }
 
