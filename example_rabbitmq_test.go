@@ -1,11 +1,15 @@
 package amqpjms_test
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"log"
 	"math"
 	"os"
 	"os/signal"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -13,7 +17,8 @@ import (
 	"github.com/amqpjms/amqpjms"
 )
 
-// A consumer reads a RabbitMQ stream from the beginning.
+// A consumer reads a RabbitMQ stream from the beginning, and resumes from a stored offset after a restart.
+// A crash can repeat the last event. To prevent that, store the offset in the same database transaction as your data.
 func ExampleClient_Consume_stream() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
@@ -23,18 +28,46 @@ func ExampleClient_Consume_stream() {
 	}
 	defer client.Close(context.Background())
 
-	var delivered atomic.Bool
-	options := &amqpjms.ConsumeOptions{Link: func(o *amqp.ReceiverOptions) {
-		if !delivered.Load() { // from then on, the Client knows where to resume
-			o.Filters = append(o.Filters, amqp.NewLinkFilter("rabbitmq:stream-offset-spec", 0, "first"))
+	const offsetFile = "events.offset" // must survive a restart
+	var next atomic.Uint64             // the offset of the first unhandled event
+	if stored, err := os.ReadFile(offsetFile); !errors.Is(err, os.ErrNotExist) {
+		offset, parseErr := strconv.ParseUint(string(stored), 10, 64)
+		if err := cmp.Or(err, parseErr); err != nil {
+			log.Fatal(err)
 		}
+		next.Store(offset)
+	}
+	saveNext := func(offset uint64) error {
+		next.Store(offset)
+		err := os.WriteFile(offsetFile+".new", strconv.AppendUint(nil, offset, 10), 0o600)
+		if err != nil {
+			return err
+		}
+		return os.Rename(offsetFile+".new", offsetFile) // so that a killed process leaves no partial file
+	}
+
+	options := &amqpjms.ConsumeOptions{Link: func(o *amqp.ReceiverOptions) { // runs again after each reconnect
+		o.Filters = append(o.Filters, amqp.NewLinkFilter("rabbitmq:stream-offset-spec", 0, next.Load()))
 	}}
+	// Without a constant key, later events would overtake one that is being retried, and a restart would skip it.
+	options.Key = func(amqpjms.View) (amqpjms.GroupKey, error) {
+		return amqpjms.GroupKeyFrom("all")
+	}
 	events := amqpjms.Consumer{Destination: amqpjms.Queue.Named("events")}
-	err = client.Consume(ctx, events, options, func(ctx context.Context, v amqpjms.View) error {
-		delivered.Store(true)
-		offset, _ := v.Annotation("x-stream-offset").Long()
-		log.Println(offset)
-		return nil
+	err = client.Consume(ctx, events, options, func(_ context.Context, v amqpjms.View) error {
+		offset, err := v.Annotation("x-stream-offset").Long()
+		if err != nil {
+			return err
+		}
+		event, err := v.Payload()
+		if err != nil {
+			return amqpjms.Permanent(err) // skips the event
+		}
+		_, err = fmt.Println(string(event)) // stands in for your database
+		if err != nil {
+			return err
+		}
+		return saveNext(uint64(offset) + 1)
 	})
 	if err != nil {
 		log.Print(err)
