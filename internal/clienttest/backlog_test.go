@@ -1,0 +1,96 @@
+package clienttest
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/stretchr/testify/require"
+)
+
+func TestRefusedSharedSubscriberWarnsOfBacklogAndRetries(t *testing.T) {
+	type row struct {
+		refusal        amqptest.Answer
+		durable, warns bool
+	}
+	artemis := amqptest.Answer{Refuse: "amqp:illegal-state", Description: "Unable to recreate subscription, consumers already exist"}
+	brokerJ := amqptest.Answer{Refuse: "amqp:resource-locked", Description: "Subscription is already in use"}
+	withRigs(t, map[string]row{
+		"Artemis":         {refusal: artemis, durable: true, warns: true},
+		"Broker-J":        {refusal: brokerJ, durable: true, warns: true},
+		"non-durable":     {refusal: artemis},
+		"another refusal": {refusal: amqptest.Answer{Refuse: artemis.Refuse, Description: "starting"}, durable: true},
+	}, func(t *testing.T, g *rig, r row) {
+		g.dial()
+		g.answer("news", r.refusal)
+		from := newsSubscriber()
+		from.Shared, from.Durable = true, r.durable
+		g.consume(from, nil, nil)
+		time.Sleep(time.Second)
+
+		const danger = "will delete their backlog"
+		err := g.Status().Consumers[0].Err
+		var remote *amqp.Error
+		require.ErrorAs(t, err, &remote)
+		require.Equal(t, r.refusal.Description, remote.Description)
+		require.Equal(t, r.warns, strings.Contains(err.Error(), danger), "%v", err)
+		require.Equal(t, r.warns, strings.Contains(g.logs.String(), danger))
+
+		g.answer("news", amqptest.Answer{})
+		time.Sleep(30 * time.Second)
+		require.NoError(t, g.Status().Consumers[0].Err)
+	})
+}
+
+func TestRefusedDurableSelectorWarnsOfBacklog(t *testing.T) {
+	type row struct {
+		topic, selector        string
+		durable, syntax, warns bool
+	}
+	withRigs(t, map[string]row{
+		"null name":                 {topic: "news", selector: "JMSPriority > 4", durable: true, warns: true},
+		"syntax error":              {topic: "news", selector: "a != 1", durable: true, syntax: true, warns: true},
+		"null name, non-durable":    {topic: "news", selector: "JMSPriority > 4"},
+		"syntax error, non-durable": {topic: "news", selector: "a != 1", syntax: true},
+		"wrong destination":         {topic: "news::queue", selector: "a = 1", durable: true},
+	}, func(t *testing.T, g *rig, r row) {
+		g.dial()
+		from := amqpjms.Consumer{Destination: amqpjms.Topic.Named(r.topic), Selector: r.selector, Subscription: "s", Shared: true, Durable: r.durable}
+		err := <-g.consume(from, nil, nil)
+		if r.syntax {
+			require.IsType(t, &amqpjms.WireError{}, err)
+		} else {
+			require.ErrorAs(t, err, new(*amqpjms.ValueError))
+		}
+		require.Equal(t, r.warns, strings.HasSuffix(err.Error(), "can delete its backlog, so first read docs/selectors.md"), "%v", err)
+		require.Zero(t, g.frames("attach", ""))
+	})
+}
+
+func TestDurableNoLocalWarnsOnceOnBrokerJ(t *testing.T) {
+	type row struct {
+		peer             amqpjms.Peer
+		durable, noLocal bool
+		warnings         int
+	}
+	withRigs(t, map[string]row{
+		"Broker-J":        {peer: amqpjms.BrokerJ(), durable: true, noLocal: true, warnings: 1},
+		"non-durable":     {peer: amqpjms.BrokerJ(), noLocal: true},
+		"without NoLocal": {peer: amqpjms.BrokerJ(), durable: true},
+		"Artemis":         {peer: amqpjms.Artemis(), durable: true, noLocal: true},
+	}, func(t *testing.T, g *rig, r row) {
+		g.options.Peer = r.peer
+		g.dial()
+		from := amqpjms.Consumer{Destination: amqpjms.Topic.Named("news"), NoLocal: r.noLocal}
+		if r.durable {
+			from.Subscription, from.Durable = "s", true
+		}
+		for range 2 {
+			require.NoError(t, <-g.consume(from, nil, nil))
+		}
+		require.Equal(t, r.warnings, strings.Count(g.logs.String(), "offline-no-local in docs/broker-j.md"))
+	})
+}
