@@ -1,0 +1,124 @@
+//go:build interop
+
+// This file shows the ways in which a durable subscription loses messages without an error, and the manual's workarounds.
+
+package interop
+
+import (
+	"testing"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/require"
+)
+
+// backlogOf consumes what a subscription holds. The subscription must select a plain text from the publisher.
+func (s service) backlogOf(t *testing.T, from amqpjms.Consumer, publisher service) []string {
+	in := s.mailbox(t, from)
+	defer in.stop()
+	publisher.sendTexts(t, node{destination: from.Destination}, "end")
+	return in.textsBeforeEnd(t)
+}
+
+func (in *mailbox) textsBeforeEnd(t *testing.T) (texts []string) {
+	for text := textIn(in.next(t)); text != "end"; text = textIn(in.next(t)) {
+		texts = append(texts, text)
+	}
+	return texts
+}
+
+// holdSubscription opens a subscription on a new go-amqp connection, and takes no message.
+func (s *site) holdSubscription(t *testing.T, from amqpjms.Consumer) (leave func()) {
+	c, err := s.broker.tryConnect(t, s.hostPort, from.ClientID)
+	require.NoError(t, err)
+	from.Peer = s.broker.peer
+	_, err = from.Open(patiently(t), c.conn, 1, -1)
+	require.NoError(t, err)
+	return func() { require.NoError(t, c.conn.Close()) }
+}
+
+func TestSharedNameClashDeletesBacklog(t *testing.T) {
+	on(t, func(t *testing.T, s *site) {
+		for _, tt := range []struct {
+			name, topicSuffix, selector, nameSuffix string
+			kept                                    []string
+		}{
+			{name: "other-topic", topicSuffix: "-2"},
+			{name: "other-selector", selector: "color IS NULL"},
+			{name: "unique-name", topicSuffix: "-2", nameSuffix: "-2", kept: []string{"backlog"}},
+		} {
+			t.Run(tt.name, func(t *testing.T) {
+				c, name := s.service(t), s.name+tt.name
+				topic := s.topic(t, name)
+				first := amqpjms.Consumer{Destination: topic.destination, Subscription: name, Durable: true, Shared: true}
+				leave := s.holdSubscription(t, first)
+				c.sendTexts(t, topic, "backlog")
+
+				second := first
+				second.Destination, second.Selector, second.Subscription = s.topic(t, name+tt.topicSuffix).destination, tt.selector, name+tt.nameSuffix
+				in := c.start(t, second, amqpjms.ConsumeOptions{}, acceptAll)
+				if second.Subscription == first.Subscription {
+					c.awaitLog(t, "will delete their backlog")
+				}
+				leave()
+				in.attached(t, 1)
+				c.sendTexts(t, node{destination: second.Destination}, "end")
+				require.Empty(t, in.textsBeforeEnd(t))
+				in.stop()
+				require.Equal(t, tt.kept, s.service(t).backlogOf(t, first, c))
+			})
+		}
+	}, installedArtemis(), installedBrokerJ())
+}
+
+func TestOfflineNoLocalOnBrokerJ(t *testing.T) {
+	on(t, func(t *testing.T, s *site) {
+		for _, tt := range []struct {
+			name, selector string
+			noLocal        bool
+			kept           []string
+		}{
+			{name: "NoLocal", noLocal: true},
+			{name: "selector", selector: "origin IS NULL OR origin <> 'me'", kept: []string{"foreign"}},
+		} {
+			t.Run(tt.name, func(t *testing.T) {
+				topic, options := s.topic(t, s.name+tt.name), amqpjms.ClientOptions{ClientID: s.name + tt.name}
+				from := amqpjms.Consumer{Destination: topic.destination, Subscription: "billing", Durable: true, Selector: tt.selector, NoLocal: tt.noLocal}
+				c, publisher := s.serviceWith(t, options), s.service(t)
+				c.mailbox(t, from).stop()
+				require.Equal(t, tt.noLocal, c.log.contains("offline-no-local"))
+				own := amqpjms.NewText("own")
+				own.Properties = []amqpjms.Entry{{Name: "origin", Value: "me"}}
+				c.send(t, topic.producer(), own)
+				c.close(t)
+
+				publisher.sendTexts(t, topic, "foreign")
+				require.Equal(t, tt.kept, s.serviceWith(t, options).backlogOf(t, from, publisher))
+			})
+		}
+	}, installedBrokerJ())
+}
+
+func TestSecondOpenDeletesBacklogOnBrokerJ(t *testing.T) {
+	on(t, func(t *testing.T, s *site) {
+		for _, tt := range []struct {
+			name, clientID string
+			shared         bool
+			kept           []string
+		}{
+			{name: "unshared", clientID: s.name + "-1"},
+			{name: "shared-with-id", clientID: s.name + "-2", shared: true},
+			{name: "shared-without-id", shared: true, kept: []string{"backlog"}},
+		} {
+			t.Run(tt.name, func(t *testing.T) {
+				topic, publisher := s.topic(t, s.name+tt.name), s.service(t)
+				from := amqpjms.Consumer{Destination: topic.destination, ClientID: tt.clientID, Subscription: s.name, Durable: true, Shared: tt.shared}
+				leaveFirst := s.holdSubscription(t, from)
+				publisher.sendTexts(t, topic, "backlog")
+				leaveSecond := s.holdSubscription(t, from)
+				leaveFirst()
+				leaveSecond()
+				require.Equal(t, tt.kept, s.serviceWith(t, amqpjms.ClientOptions{ClientID: tt.clientID}).backlogOf(t, from, publisher))
+			})
+		}
+	}, installedBrokerJ())
+}
