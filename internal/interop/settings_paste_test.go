@@ -62,7 +62,7 @@ func pasteXML(t *testing.T, path, block string) {
 		require.NotNil(t, match, "no place for %s", piece)
 		where, tag, text := match[1], match[2], match[3]
 		if where == "inside" {
-			tag += `( [^>]*)?>`
+			tag += `(\s[^>]*)?>`
 		}
 		insertAfter(t, path, tag, text)
 	}

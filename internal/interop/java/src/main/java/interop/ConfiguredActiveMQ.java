@@ -20,6 +20,7 @@ public final class ConfiguredActiveMQ {
         int port = UntilClosed.port(args);
         File file = new File(args[1]).getAbsoluteFile();
         System.setProperty("org.apache.activemq.default.directory.prefix", file.getParent() + "/");
+        System.setProperty("derby.system.home", file.getParent());
         BrokerFactory.createBroker("xbean:" + file.toURI(), true);
 
         UntilClosed.ready(port);
