@@ -188,7 +188,7 @@ func (s service) keepPublishing(t *testing.T, to node) (accepted *textRecord, st
 				accepted.add(text)
 				n++
 			}
-			time.Sleep(50 * time.Millisecond) // so that a consumer can catch up
+			time.Sleep(50 * time.Millisecond) // keeps the backlog small
 		}
 	})
 	stop = func() {
@@ -211,32 +211,31 @@ func TestJDBCStoreMoveToVirtualTopic(t *testing.T) {
 	in := s.start(t, subscription, amqpjms.ConsumeOptions{Handlers: 4}, handled.handleExcept("2")).attached(t, 1)
 	published, stopPublishing := c.service(t).keepPublishing(t, sales)
 	handled.awaitMore(t, 10)
-	redeploy := func(from amqpjms.Consumer, o amqpjms.ConsumeOptions) {
-		in.stop()
-		s.close(t)
-		published.awaitMore(t, 10)
-		s = c.subscriberOf(t, sales)
-		in = s.start(t, from, o, handled.handle).attached(t, 1)
-	}
 
-	// Step 1: handle the backlog one message at a time.
-	redeploy(subscription, amqpjms.ConsumeOptions{Held: 1, Handlers: 1})
+	// Step 1: catch up, one message at a time.
+	in.stop()
+	s.close(t)
+	s = c.subscriberOf(t, sales)
+	in = s.start(t, subscription, amqpjms.ConsumeOptions{Held: 1, Handlers: 1}, handled.handle)
 	handled.await(t, published.all()...)
 
 	// Step 2: make the topic virtual.
 	pasteXML(t, c.path, manualBlock(t, "classic.md", "JDBC store"))
 	c.server.restart(t)
-	handled.awaitMore(t, 10)
+	published.awaitMore(t, 10) // only the subscription gets these
 
-	// Step 3: switch to the queue.
-	redeploy(queue.consumer(), amqpjms.ConsumeOptions{Handlers: 4})
+	// Step 3: consume the queue too.
+	var fromQueue textRecord
+	c.service(t).start(t, queue.consumer(), amqpjms.ConsumeOptions{Handlers: 4}, fromQueue.handle)
+	fromQueue.awaitMore(t, 1)
 
-	// Step 4: only the subscription has the messages that were published during the switch.
-	err := s.Consume(limitedTo(t, 6*patience), subscription, &amqpjms.ConsumeOptions{UntilEmpty: true}, handled.handle)
-	require.NoError(t, err)
+	// Step 4: unsubscribe once both consumers have handled the same message.
+	handled.await(t, fromQueue.all()[0])
+	in.stop()
 	require.NoError(t, s.Unsubscribe(patiently(t), subscription))
 
-	published.awaitMore(t, 10)
+	published.awaitMore(t, 10) // only the queue gets these
 	stopPublishing()
-	handled.await(t, published.all()...)
+	rest := slices.DeleteFunc(published.all(), func(text string) bool { return slices.Contains(handled.all(), text) })
+	fromQueue.await(t, rest...)
 }
