@@ -23,14 +23,16 @@ func TestSlowDeadLetters(t *testing.T) {
 		handlers    int
 		slowLink    bool          // otherwise the queue is slow
 		each, pause time.Duration // the time for each copy, and an extra wait at the tenth
+		preSettled  bool
 	}
 	rows := map[string]row{}
 	for _, handlers := range []int{1, 4, 16} {
 		for what, slowLink := range map[string]bool{"queue": false, "link": true} {
 			name := fmt.Sprintf("Handlers %d, %s takes ", handlers, what)
-			rows[name+"20 s"] = row{handlers, slowLink, 20 * time.Second, 0}
-			rows[name+"40 s"] = row{handlers, slowLink, 40 * time.Second, 0}
-			rows[name+"a minute once"] = row{handlers, slowLink, 20 * time.Second / time.Duration(handlers), time.Minute} // otherwise all are in time
+			rows[name+"20 s"] = row{handlers, slowLink, 20 * time.Second, 0, false}
+			rows[name+"20 s, pre-settled"] = row{handlers, slowLink, 20 * time.Second, 0, true}
+			rows[name+"40 s"] = row{handlers, slowLink, 40 * time.Second, 0, false}
+			rows[name+"a minute once"] = row{handlers, slowLink, 20 * time.Second / time.Duration(handlers), time.Minute, false} // otherwise all are in time
 		}
 	}
 	withRigs(t, rows, func(t *testing.T, g *rig, r row) {
@@ -57,7 +59,8 @@ func TestSlowDeadLetters(t *testing.T) {
 		g.dial()
 		want := g.publishPoison(letters, size)
 		start := time.Now()
-		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Handlers: r.handlers, DeadLetter: amqpjms.Queue.Named("dead")}, givingUp)
+		from := amqpjms.Consumer{Destination: amqpjms.Queue.Named("q"), PreSettled: r.preSettled}
+		g.consume(from, &amqpjms.ConsumeOptions{Handlers: r.handlers, DeadLetter: amqpjms.Queue.Named("dead")}, givingUp)
 		for g.consumer().GivenUp < letters && time.Since(start) < 59*time.Minute {
 			time.Sleep(time.Second)
 		}
@@ -157,41 +160,37 @@ func TestDeadLettersShareTheProbes(t *testing.T) {
 	})
 }
 
-// The broker refuses the copies of 0 s and 30.1 s late, and accepts later ones at once. The stop comes at 70 s, while
-// the third try waits. Another copy is worth the risk of a duplicate only if the message cannot return to the broker.
-func TestStopWhileDeadLetterWaits(t *testing.T) {
-	type row struct {
-		preSettled bool
-		refusal    time.Duration
-	}
-	withRigs(t, map[string]row{
-		"refused":                 {false, 85 * time.Second},
-		"pre-settled, refused":    {true, 85 * time.Second},
-		"pre-settled, unanswered": {true, time.Hour},
-	}, func(t *testing.T, g *rig, r row) {
-		start, isLate := time.Now(), true
-		g.broker.Lag = func(string) time.Duration {
-			isLate = time.Since(start) < time.Minute
-			if isLate {
-				return r.refusal
-			}
-			return 0
-		}
+// The stop comes while the third try waits. The message returns to the broker, so another copy could be a duplicate.
+func TestStopSendsNoCopyAfterLateRefusal(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Lag = func(string) time.Duration { return 85 * time.Second }
+		g.broker.Outcome = func(string, []byte) []byte { return amqptest.Rejected() }
+		g.dial()
+		want := g.publishPoison(1, 0)
+		require.NoError(t, g.Consume(g.within(70*time.Second), fromQueue("q"), &amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named("dead")}, givingUp))
+		require.Equal(t, 2, g.frames("transfer", "poison"))
+		require.Equal(t, want, g.queued("q"))
+	})
+}
+
+// The broker drops the copies of the first two tries. If the third try waited, the end of the link would lose the messages.
+func TestDeadLetterThatCannotReturnDoesNotWaitInSilence(t *testing.T) {
+	withRigs(t, map[string]amqpjms.Consumer{
+		"pre-settled": {Destination: amqpjms.Queue.Named("q"), PreSettled: true},
+		"non-durable": {Destination: amqpjms.Topic.Named("q")},
+	}, func(t *testing.T, g *rig, from amqpjms.Consumer) {
+		start := time.Now()
 		g.broker.Outcome = func(string, []byte) []byte {
-			if isLate {
-				return amqptest.Rejected()
+			if time.Since(start) < 50*time.Second {
+				return amqptest.NoAnswer()
 			}
 			return amqptest.Accepted()
 		}
 		g.dial()
-		want, from := g.publishPoison(1, 0), amqpjms.Consumer{Destination: amqpjms.Queue.Named("q"), PreSettled: r.preSettled}
-		require.NoError(t, g.Consume(g.within(70*time.Second), from, &amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named("dead")}, givingUp))
-		if r.preSettled {
-			require.Equal(t, want, g.deadTexts())
-		} else {
-			require.Empty(t, g.deadTexts())
-			require.Equal(t, want, g.queued("q"))
-		}
+		g.consume(from, &amqpjms.ConsumeOptions{Handlers: 4, DeadLetter: amqpjms.Queue.Named("dead")}, givingUp)
+		want := g.publishPoison(4, 0)
+		time.Sleep(61 * time.Second)
+		require.Equal(t, want, g.deadTexts())
 	})
 }
 
