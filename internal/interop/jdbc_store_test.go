@@ -120,7 +120,7 @@ func TestJDBCStoreRestartDuringRetry(t *testing.T) {
 		s := c.subscriberOf(t, test.topic)
 		in := s.start(t, test.from, amqpjms.ConsumeOptions{Held: test.held}, handled.handleExcept("2")).attached(t, 1)
 		s.sendTexts(t, test.topic, "1", "2", "3", "4")
-		s.awaitLog(t, "will retry")
+		s.awaitLog(t, "handler failed")
 		handled.await(t, test.before...)
 		in.stop()
 		s.close(t) // Classic stores the acknowledgments before it answers
@@ -212,7 +212,7 @@ func TestJDBCStoreMoveToVirtualTopic(t *testing.T) {
 	published, stopPublishing := c.service(t).keepPublishing(t, sales)
 	handled.awaitMore(t, 10)
 
-	// Step 1: catch up, one message at a time.
+	// Step 1: catch up, one message at a time. The manual first waits for message 2, which only keepDurableSubsActive="false" requires.
 	in.stop()
 	s.close(t)
 	s = c.subscriberOf(t, sales)
