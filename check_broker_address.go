@@ -2,6 +2,7 @@ package amqpjms
 
 import (
 	"bytes"
+	"strings"
 	"unicode"
 	"unicode/utf8"
 
@@ -19,7 +20,11 @@ func checkLinkAddress(properties map[string]any, address string) error {
 	if p, _ := DetectPeer(properties); p.Product != productActiveMQ {
 		return nil
 	}
-	return Permanent(invalid("link to", quote(address), `an empty name, or invalid options after "?", for which the broker would close the connection`))
+	why := "an empty name"
+	if _, options, _ := strings.Cut(address, "?"); !areClassicOptions([]byte(options)) {
+		why = `invalid options (after "?", write "%" as "%25")`
+	}
+	return Permanent(invalid("link to", quote(address), why+", for which the broker would close the connection"))
 }
 
 // isBadAddress reports whether the "to" or "reply-to" field is an invalid destination on Classic.
