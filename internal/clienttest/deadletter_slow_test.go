@@ -194,6 +194,37 @@ func TestDeadLetterThatCannotReturnDoesNotWaitInSilence(t *testing.T) {
 	})
 }
 
+// The first copy is accepted after a second, so the second letter's retry, at 30.1 s, would wait for its own answer.
+func TestPreSettledStopRepeatsDeadLetter(t *testing.T) {
+	type row struct{ stop, refusal time.Duration }
+	withRigs(t, map[string]row{
+		"before the wait":            {20 * time.Second, time.Hour},
+		"while it waits for refusal": {35 * time.Second, 40 * time.Second},
+	}, func(t *testing.T, g *rig, r row) {
+		start, copies := time.Now(), 0
+		g.broker.Lag = func(string) time.Duration {
+			copies++
+			if copies == 2 {
+				return r.refusal
+			}
+			return time.Second
+		}
+		g.broker.Outcome = func(string, []byte) []byte {
+			if time.Since(start) == r.refusal {
+				return amqptest.Rejected()
+			}
+			return amqptest.Accepted()
+		}
+		g.dial()
+		want, from := g.publishPoison(2, 0), amqpjms.Consumer{Destination: amqpjms.Queue.Named("q"), PreSettled: true}
+		o := &amqpjms.ConsumeOptions{Handlers: 2, DeadLetter: amqpjms.Queue.Named("dead"), Backoff: func(n int) time.Duration {
+			return 100*time.Millisecond + time.Duration(n-1)*time.Minute // there is no third try within Grace
+		}}
+		require.NoError(t, g.Consume(g.within(r.stop), from, o, givingUp))
+		require.Equal(t, want, g.deadTexts())
+	})
+}
+
 func TestLateRefusalOfDeadLetterIsReported(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.broker.Lag = func(string) time.Duration { return 40 * time.Second }
