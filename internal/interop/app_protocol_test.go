@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestApp checks the JMS application against README.md. It sends messages to itself.
+// TestApp checks the JMS application against the comment in JmsApp.java. It sends messages to itself.
 func TestApp(t *testing.T) {
 	a := startApp(t, "amqp://"+activeMQ().start(t))
 	q := destination("queue", "app")

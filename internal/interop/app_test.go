@@ -60,7 +60,7 @@ func (a *app) connect(t testing.TB, url string) {
 	a.must(t, command{Op: "connect", URL: url})
 }
 
-// A command is a line for the application. README.md describes its fields.
+// A command is a line for the application. JmsApp.java describes its fields.
 type command struct {
 	Op                string `json:"op"`
 	URL               string `json:"url,omitempty"`

@@ -32,8 +32,65 @@ import org.apache.qpid.jms.JmsConnectionFactory;
 
 /**
  * A JMS application controlled by tests: it reads a command from each line of standard input and writes an answer to standard
- * output, both JSON objects. README.md in internal/interop lists them. It uses only the JMS interfaces, so it sees what any
- * JMS application sees.
+ * output, both JSON objects. It uses only the JMS interfaces, so it sees what any JMS application sees. {@link Tagged}
+ * describes tagged values, and {@link View} the messages in answers.
+ *
+ * <p>The answer to a failed command is {"error": {"t": "error", "step": ..., "message": ..., "cause": ...}}, where "step" is
+ * the JMS call that threw, or "command" for an invalid command. Earlier steps of the command remain in effect. A command's
+ * "op" is one of these:
+ *
+ * <pre>
+ * connect                fields: "url", with options; the scheme "core:" selects Artemis's client, "openwire:" Classic's, and
+ *                          any other Qpid JMS; optionally "clientID"
+ *                        answer: {}; closes the previous connection
+ * temporary              fields: "kind": "temporary-queue" or "temporary-topic"
+ *                        answer: "destination"
+ * send                   fields: "destination", and a message (below)
+ *                        answer: "observed": the message after send, without its body
+ * subscribe              fields: "consumer": a name; "destination", "selector", "ack", "noLocal"; for a subscription its
+ *                          name, "subscription", with "durable", "shared" or both
+ *                        answer: {}; the consumer stays open
+ * receive                fields: "consumer", or "destination", "selector", "ack" for a temporary consumer; "timeout", "then"
+ *                        answer: "message", or null
+ * reply                  fields: "destination", "selector", "ack", "timeout", "passCorrelationID", and a message (below)
+ *                        answer: "request", or null; "observed": the reply after send
+ * serve                  fields: those of "subscribe"
+ *                        answer: {}; answers each request in the background with "re: " and its text
+ * request                fields: "destination", "count", "deliveryMode", "timeout"; "passCorrelationID" to set correlation
+ *                          ids
+ *                        answer: "replies": the texts that answer the requests "0", "1" and so on
+ * unsubscribe            fields: "consumer"
+ *                        answer: {}; closes the consumer and keeps a durable subscription
+ * delete-subscription    fields: "subscription"
+ *                        answer: {}; deletes the durable subscription
+ * close                  answer: {}; ends consumers and temporary destinations
+ * quit                   answer: none
+ * </pre>
+ *
+ * <ul>
+ * <li>"ack": "auto" (default), "client" or "transacted": the mode of the consumer's own session.
+ * <li>"then": the next step after receiving a message: "acknowledge" (default of "client"), "recover", "commit" (default of
+ * "transacted"), "rollback", or "nothing".
+ * <li>"timeout": milliseconds to wait for a message; 0 does not wait; default 10000.
+ * <li>"reply" sends to the request's JMSReplyTo. Its correlation id is the request's JMSMessageID, or with "passCorrelationID"
+ * the request's JMSCorrelationID. In "auto" mode, receiving acknowledges the request.
+ * </ul>
+ *
+ * <p>A message, all fields optional:
+ *
+ * <pre>
+ * message                "text" (default), "bytes", "map", "stream", "object" (serialized), "typed-object" (an AMQP value),
+ *                          "message"
+ * body                   a tagged value: string, bytes, map, list, or any for the objects
+ * headers                object of tagged values: "JMSCorrelationID", "JMSCorrelationIDAsBytes", "JMSReplyTo", "JMSType"
+ * properties             array of [name, tagged value], set in this order, including group id and sequence
+ * deliveryMode, priority
+ *                        number
+ * timeToLive, deliveryDelay
+ *                        milliseconds, as a string
+ * disableMessageID, disableMessageTimestamp, transacted
+ *                        boolean
+ * </pre>
  */
 public final class JmsApp {
     private static final long TIMEOUT_MILLIS = 10_000;

@@ -30,7 +30,29 @@ import org.apache.qpid.proton.amqp.UnsignedInteger;
 import org.apache.qpid.proton.amqp.UnsignedLong;
 import org.apache.qpid.proton.amqp.UnsignedShort;
 
-/** Converts values with their types to and from JSON, {@code {"t": type, "v": value}}. */
+/**
+ * Converts values with their types to and from JSON, {@code {"t": type, "v": value}}. These are the types and their values:
+ *
+ * <pre>
+ * null, none (the body of a plain message), java (any other Java object)
+ *                        absent
+ * boolean                JSON boolean
+ * byte short int ubyte ushort uint
+ *                        JSON number
+ * long ulong timestamp (ms)
+ *                        decimal string
+ * float double           Java's decimal string; answers add "bits", hexadecimal
+ * char                   number, UTF-16 code unit
+ * string symbol uuid     string
+ * bytes binary decimal32 decimal64 decimal128
+ *                        hexadecimal
+ * list array             array of tagged values
+ * map                    array of [tagged key, tagged value]
+ * described              tagged value; its "descriptor" is separate
+ * destination            absent; "kind" ("queue", "topic", "temporary-queue", "temporary-topic") and "name"
+ * error                  absent; "message", "cause"
+ * </pre>
+ */
 final class Tagged {
     private static final JsonNodeFactory JSON = JsonNodeFactory.instance;
 

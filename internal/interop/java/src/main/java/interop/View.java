@@ -19,7 +19,15 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeSet;
 
-/** A message as a JMS application reads it: a value or an error for each getter. */
+/**
+ * A message as a JMS application reads it.
+ *
+ * <p>It has a tagged value or error for each getter: "JMSMessageID", "JMSCorrelationID", "JMSCorrelationIDAsBytes",
+ * "JMSTimestamp", "JMSExpiration", "JMSDeliveryTime", "JMSPriority", "JMSDeliveryMode" (1 NON_PERSISTENT, 2 PERSISTENT),
+ * "JMSRedelivered", "JMSType", "JMSDestination", "JMSReplyTo". It also has "type" (text, bytes, map, stream, object, message);
+ * "special", with "exists" and "value" of properties that map to AMQP fields; "propertyNames", sorted; "properties",
+ * "propertiesAsString" and "propertiesAsLong" of all other names; and "body".
+ */
 final class View {
     /** Properties that map to AMQP fields, always included. */
     private static final List<String> SPECIAL = List.of(
