@@ -24,8 +24,14 @@ func TestRefusedSharedSubscriberWarnsOfBacklogAndRetries(t *testing.T) {
 		"non-durable":     {refusal: artemis},
 		"another refusal": {refusal: amqptest.Answer{Refuse: artemis.Refuse, Description: "starting"}, durable: true},
 	}, func(t *testing.T, g *rig, r row) {
+		start := time.Now()
+		g.broker.Answer = func(amqptest.Attach) amqptest.Answer {
+			if time.Since(start) < 2*time.Second {
+				return r.refusal
+			}
+			return amqptest.Answer{}
+		}
 		g.dial()
-		g.answer("news", r.refusal)
 		from := newsSubscriber()
 		from.Shared, from.Durable = true, r.durable
 		g.consume(from, nil, nil)
@@ -39,7 +45,6 @@ func TestRefusedSharedSubscriberWarnsOfBacklogAndRetries(t *testing.T) {
 		require.Equal(t, r.warns, strings.Contains(err.Error(), danger), "%v", err)
 		require.Equal(t, r.warns, strings.Contains(g.logs.String(), danger))
 
-		g.answer("news", amqptest.Answer{})
 		time.Sleep(30 * time.Second)
 		require.NoError(t, g.Status().Consumers[0].Err)
 	})
