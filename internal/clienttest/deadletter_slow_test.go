@@ -18,7 +18,7 @@ import (
 
 // A copy that has timed out after 30 s still arrives. If each retry sent another, later copies would time out too.
 func TestSlowDeadLetters(t *testing.T) {
-	const letters, mostCopies = 60, 66
+	const letters = 60
 	type row struct {
 		handlers    int
 		slowLink    bool          // otherwise the queue is slow
@@ -49,12 +49,7 @@ func TestSlowDeadLetters(t *testing.T) {
 			size = 200_000 // only two copies fit in the transport's queue
 			g.wrapSockets(func(conn net.Conn) net.Conn { return slowUplink(conn, size, nextCopy) })
 		} else {
-			free := time.Now()
-			g.broker.Lag = func(string) time.Duration {
-				lag := max(time.Until(free), 0) + nextCopy()
-				free = time.Now().Add(lag)
-				return lag
-			}
+			g.answerInTurn(0, nextCopy)
 		}
 		g.dial()
 		want := g.publishPoison(letters, size)
@@ -68,8 +63,12 @@ func TestSlowDeadLetters(t *testing.T) {
 		time.Sleep(24 * time.Hour) // for the duplicates
 		got := g.deadTexts()
 		t.Logf("%d copies, and the last letter has moved after %v", len(got), took)
+		mostCopies := 66
+		if r.preSettled && !r.slowLink { // each handler's first copy times out before any is accepted late, so it is repeated
+			mostCopies = max(mostCopies, letters+r.handlers)
+		}
 		require.LessOrEqual(t, len(got), mostCopies)
-		require.LessOrEqual(t, took, mostCopies*r.each+r.pause)
+		require.LessOrEqual(t, took, time.Duration(mostCopies)*r.each+r.pause)
 		require.True(t, slices.Equal(want, slices.Compact(got)), "the dead letters differ from the originals")
 		require.Empty(t, g.stored("q"))
 	})
@@ -79,47 +78,34 @@ func TestSlowDeadLetters(t *testing.T) {
 // With a backoff of 10 s, a try starts every 40 s, and probes are at least 630 s apart, then 660 s, and so on.
 func TestLateAnswerToDeadLetter(t *testing.T) {
 	const s = time.Second
-	type answer struct {
-		after time.Duration
-		state []byte
-	}
-	lost, accepted, rejected := answer{0, amqptest.NoAnswer()}, amqptest.Accepted(), amqptest.Rejected()
+	lost, accepted, rejected := timedAnswer{0, amqptest.NoAnswer()}, amqptest.Accepted(), amqptest.Rejected()
 	type row struct {
-		answers []answer   // to the first copies; the others are accepted at once
-		at70s   func(*rig) // may be nil
+		answers []timedAnswer // to the first copies; the others are accepted at once
+		at70s   func(*rig)    // may be nil
 		backoff time.Duration
 		copies  int
 		ends    time.Duration // to the second
 	}
 	withRigs(t, map[string]row{
-		"accepted during the backoff":   {answers: []answer{{35 * s, accepted}}, backoff: 10 * s, copies: 1, ends: 40 * s},
-		"rejected during the backoff":   {answers: []answer{{35 * s, rejected}}, backoff: 10 * s, copies: 2, ends: 40 * s},
-		"accepted during the wait":      {answers: []answer{{70 * s, accepted}, lost}, copies: 2, ends: 70 * s},
-		"rejected during the wait":      {answers: []answer{{70 * s, rejected}, lost}, copies: 3, ends: 70 * s},
-		"released during the wait":      {answers: []answer{{70 * s, amqptest.Released()}, lost}, copies: 3, ends: 70 * s},
-		"modified during the wait":      {answers: []answer{{70 * s, amqptest.Modified()}, lost}, copies: 3, ends: 70 * s},
-		"the first answer is lost":      {answers: []answer{lost}, copies: 2, ends: 30 * s},
-		"two answers are lost":          {answers: []answer{lost, lost}, backoff: 10 * s, copies: 3, ends: (40 + 640) * s},
-		"answers are lost for an hour":  {answers: slices.Repeat([]answer{lost}, 7), backoff: 10 * s, copies: 8, ends: (40 + 640 + 680 + 720 + 720 + 760 + 800) * s},
-		"a later message has an answer": {answers: []answer{lost, lost}, at70s: func(g *rig) { _ = g.sendText("dead", "other") }, copies: 3, ends: 90 * s},
-		"the broker closes the sender":  {answers: []answer{lost, lost}, at70s: func(g *rig) { g.broker.Detach("dead") }, copies: 3, ends: 70 * s},
-		"the connection drops":          {answers: []answer{lost, lost}, at70s: func(g *rig) { g.broker.Cut() }, copies: 3, ends: 70 * s},
-		"other senders fill the cache": {answers: []answer{{80 * s, accepted}, lost}, copies: 2, ends: 80 * s, at70s: func(g *rig) {
+		"accepted during the backoff":   {answers: []timedAnswer{{35 * s, accepted}}, backoff: 10 * s, copies: 1, ends: 40 * s},
+		"rejected during the backoff":   {answers: []timedAnswer{{35 * s, rejected}}, backoff: 10 * s, copies: 2, ends: 40 * s},
+		"accepted during the wait":      {answers: []timedAnswer{{70 * s, accepted}, lost}, copies: 2, ends: 70 * s},
+		"rejected during the wait":      {answers: []timedAnswer{{70 * s, rejected}, lost}, copies: 3, ends: 70 * s},
+		"released during the wait":      {answers: []timedAnswer{{70 * s, amqptest.Released()}, lost}, copies: 3, ends: 70 * s},
+		"modified during the wait":      {answers: []timedAnswer{{70 * s, amqptest.Modified()}, lost}, copies: 3, ends: 70 * s},
+		"the first answer is lost":      {answers: []timedAnswer{lost}, copies: 2, ends: 30 * s},
+		"two answers are lost":          {answers: []timedAnswer{lost, lost}, backoff: 10 * s, copies: 3, ends: (40 + 640) * s},
+		"answers are lost for an hour":  {answers: slices.Repeat([]timedAnswer{lost}, 7), backoff: 10 * s, copies: 8, ends: (40 + 640 + 680 + 720 + 720 + 760 + 800) * s},
+		"a later message has an answer": {answers: []timedAnswer{lost, lost}, at70s: func(g *rig) { _ = g.sendText("dead", "other") }, copies: 3, ends: 90 * s},
+		"the broker closes the sender":  {answers: []timedAnswer{lost, lost}, at70s: func(g *rig) { g.broker.Detach("dead") }, copies: 3, ends: 70 * s},
+		"the connection drops":          {answers: []timedAnswer{lost, lost}, at70s: func(g *rig) { g.broker.Cut() }, copies: 3, ends: 70 * s},
+		"other senders fill the cache": {answers: []timedAnswer{{80 * s, accepted}, lost}, copies: 2, ends: 80 * s, at70s: func(g *rig) {
 			for _, queue := range numbered("other", 200) {
 				require.NoError(g.t, g.sendText(queue, "other"))
 			}
 		}},
 	}, func(t *testing.T, g *rig, r row) {
-		answers, due := r.answers, map[int64][]byte{}
-		g.broker.Lag = func(string) time.Duration {
-			a := answer{0, accepted}
-			if len(answers) > 0 {
-				a, answers = answers[0], answers[1:]
-			}
-			due[time.Now().Add(a.after).UnixNano()] = a.state
-			return a.after
-		}
-		g.broker.Outcome = func(string, []byte) []byte { return due[time.Now().UnixNano()] }
+		g.answerWith(r.answers...)
 		g.dial()
 		want := g.publishPoison(1, 0)
 		o := &amqpjms.ConsumeOptions{Limit: 1, DeadLetter: amqpjms.Queue.Named("dead")}
@@ -173,54 +159,67 @@ func TestStopSendsNoCopyAfterLateRefusal(t *testing.T) {
 	})
 }
 
-// The broker drops the copies of the first two tries. If the third try waited, the end of the link would lose the messages.
-func TestDeadLetterThatCannotReturnDoesNotWaitInSilence(t *testing.T) {
-	withRigs(t, map[string]amqpjms.Consumer{
+// withoutReturn has the consumers whose unfinished messages are lost when the link ends.
+func withoutReturn() map[string]amqpjms.Consumer {
+	return map[string]amqpjms.Consumer{
 		"pre-settled": {Destination: amqpjms.Queue.Named("q"), PreSettled: true},
 		"non-durable": {Destination: amqpjms.Topic.Named("q")},
-	}, func(t *testing.T, g *rig, from amqpjms.Consumer) {
-		start := time.Now()
-		g.broker.Outcome = func(string, []byte) []byte {
-			if time.Since(start) < 50*time.Second {
-				return amqptest.NoAnswer()
-			}
-			return amqptest.Accepted()
-		}
+	}
+}
+
+// Three letters are tried at 0 s, 30.1 s and 60.3 s. If the last try waited, a link that ended soon after would lose them.
+func TestDeadLetterThatCannotReturnIsRepeated(t *testing.T) {
+	const s, inBackoff = time.Second, 30*time.Second + 50*time.Millisecond
+	lost, accepted, rejected := timedAnswer{0, amqptest.NoAnswer()}, amqptest.Accepted(), amqptest.Rejected()
+	for name, r := range map[string]struct {
+		answers []timedAnswer
+		movedBy time.Duration
+	}{
+		"no answer to two tries":          {slices.Repeat([]timedAnswer{lost}, 6), 61 * s},
+		"one copy is accepted in time":    {[]timedAnswer{{20 * s, accepted}, lost, lost}, 31 * s},
+		"one copy is rejected late":       {[]timedAnswer{{inBackoff, rejected}, lost, lost, {s, accepted}}, 32 * s},
+		"silence after a late acceptance": {[]timedAnswer{{inBackoff, accepted}, lost, lost}, 61 * s},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRigs(t, withoutReturn(), func(t *testing.T, g *rig, from amqpjms.Consumer) {
+				g.answerWith(r.answers...)
+				g.dial()
+				g.consume(from, &amqpjms.ConsumeOptions{Handlers: 3, DeadLetter: amqpjms.Queue.Named("dead")}, givingUp)
+				want := g.publishPoison(3, 0)
+				time.Sleep(r.movedBy)
+				require.Equal(t, want, g.deadTexts())
+			})
+		})
+	}
+}
+
+// The queue pauses for 35 s, and then needs three minutes for the letters. If each retry sent a copy, the stop would lose some.
+func TestDeadLetterThatCannotReturnWaitsForSlowQueue(t *testing.T) {
+	withRigs(t, withoutReturn(), func(t *testing.T, g *rig, from amqpjms.Consumer) {
+		g.answerInTurn(35*time.Second, func() time.Duration { return 1200 * time.Millisecond })
 		g.dial()
-		g.consume(from, &amqpjms.ConsumeOptions{Handlers: 4, DeadLetter: amqpjms.Queue.Named("dead")}, givingUp)
-		want := g.publishPoison(4, 0)
-		time.Sleep(61 * time.Second)
-		require.Equal(t, want, g.deadTexts())
+		var want []string
+		o := &amqpjms.ConsumeOptions{Handlers: 16, DeadLetter: amqpjms.Queue.Named("dead"), Attached: func() { want = g.publishPoison(150, 0) }}
+		require.NoError(t, g.Consume(g.within(4*time.Minute), from, o, givingUp))
+		require.Len(t, want, 150)
+		require.Equal(t, want, slices.Compact(g.deadTexts()))
 	})
 }
 
-// The first copy is accepted after a second, so the second letter's retry, at 30.1 s, would wait for its own answer.
+// The first copy is accepted late, so the second letter's retry, at 32 s, would wait for its own answer.
 func TestPreSettledStopRepeatsDeadLetter(t *testing.T) {
 	type row struct{ stop, refusal time.Duration }
 	withRigs(t, map[string]row{
 		"before the wait":            {20 * time.Second, time.Hour},
 		"while it waits for refusal": {35 * time.Second, 40 * time.Second},
 	}, func(t *testing.T, g *rig, r row) {
-		start, copies := time.Now(), 0
-		g.broker.Lag = func(string) time.Duration {
-			copies++
-			if copies == 2 {
-				return r.refusal
-			}
-			return time.Second
-		}
-		g.broker.Outcome = func(string, []byte) []byte {
-			if time.Since(start) == r.refusal {
-				return amqptest.Rejected()
-			}
-			return amqptest.Accepted()
-		}
+		g.answerWith(timedAnswer{31 * time.Second, amqptest.Accepted()}, timedAnswer{r.refusal, amqptest.Rejected()})
 		g.dial()
-		want, from := g.publishPoison(2, 0), amqpjms.Consumer{Destination: amqpjms.Queue.Named("q"), PreSettled: true}
+		want := g.publishPoison(2, 0)
 		o := &amqpjms.ConsumeOptions{Handlers: 2, DeadLetter: amqpjms.Queue.Named("dead"), Backoff: func(n int) time.Duration {
-			return 100*time.Millisecond + time.Duration(n-1)*time.Minute // there is no third try within Grace
+			return 2*time.Second + time.Duration(n-1)*time.Minute // there is no third try within Grace
 		}}
-		require.NoError(t, g.Consume(g.within(r.stop), from, o, givingUp))
+		require.NoError(t, g.Consume(g.within(r.stop), withoutReturn()["pre-settled"], o, givingUp))
 		require.Equal(t, want, g.deadTexts())
 	})
 }
@@ -259,6 +258,36 @@ func (g *rig) deadTexts() (texts []string) {
 	}
 	slices.Sort(texts)
 	return texts
+}
+
+type timedAnswer struct {
+	after time.Duration
+	state []byte
+}
+
+// answerWith sets the broker's answers to the next messages. It accepts the others at once.
+func (g *rig) answerWith(answers ...timedAnswer) {
+	due := map[int64][]byte{}
+	g.broker.Lag = func(string) time.Duration {
+		a := timedAnswer{0, amqptest.Accepted()}
+		if len(answers) > 0 {
+			a, answers = answers[0], answers[1:]
+		}
+		a.after += time.Duration(len(due)) // keeps simultaneous messages apart
+		due[time.Now().Add(a.after).UnixNano()] = a.state
+		return a.after
+	}
+	g.broker.Outcome = func(string, []byte) []byte { return due[time.Now().UnixNano()] }
+}
+
+// answerInTurn makes the broker pause, and then store one message at a time. Each takes as long as lag says.
+func (g *rig) answerInTurn(pause time.Duration, lag func() time.Duration) {
+	free := time.Now().Add(pause)
+	g.broker.Lag = func(string) time.Duration {
+		wait := max(time.Until(free), 0) + lag()
+		free = time.Now().Add(wait)
+		return wait
+	}
 }
 
 // slowUplink relays a connection to the broker. A poison message's padding, of size bytes, takes as long as lag says.
