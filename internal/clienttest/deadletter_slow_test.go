@@ -167,7 +167,7 @@ func withoutReturn() map[string]amqpjms.Consumer {
 	}
 }
 
-// Three letters are tried at 0 s, 30.1 s and 60.3 s. If the last try waited, a link that ended soon after would lose them.
+// Three letters are retried at 30.1 s, and if necessary at 60.3 s. If their last try waited, a link that ended soon after would lose them.
 func TestDeadLetterThatCannotReturnIsRepeated(t *testing.T) {
 	const s, inBackoff = time.Second, 30*time.Second + 50*time.Millisecond
 	lost, accepted, rejected := timedAnswer{0, amqptest.NoAnswer()}, amqptest.Accepted(), amqptest.Rejected()
@@ -191,6 +191,19 @@ func TestDeadLetterThatCannotReturnIsRepeated(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestLateAcceptanceBeforeDeadLetterCausesNoWait(t *testing.T) {
+	withRigs(t, withoutReturn(), func(t *testing.T, g *rig, from amqpjms.Consumer) {
+		g.answerWith(timedAnswer{30*time.Second + 50*time.Millisecond, amqptest.Accepted()}, timedAnswer{0, amqptest.NoAnswer()})
+		g.dial()
+		g.consume(from, &amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named("dead")}, givingUp)
+		g.publish("q", "earlier")
+		time.Sleep(time.Minute)
+		want := g.publishPoison(1, 0)
+		time.Sleep(31 * time.Second)
+		require.Equal(t, want, g.deadTexts())
+	})
 }
 
 // The queue pauses for 35 s, and then needs three minutes for the letters. If each retry sent a copy, the stop would lose some.

@@ -25,7 +25,7 @@ import (
 // TestLedgerTx has two processes turn each input into two outputs while connections, the broker,
 // handlers and the processes fail. With ConsumeTx each output must appear exactly once. The control, with
 // Consume and Send, shows that these faults cause duplicates and that the ledger finds them.
-// After its first send, each handler asks the test whether to succeed, fail or panic, so every fault meets work in progress.
+// After its first send, each handler asks the test whether to succeed, fail, give up or panic, so every fault meets work in progress.
 func TestLedgerTx(t *testing.T) {
 	program := buildProgram(t, "splitter")
 	splitter := func(flags ...string) splitterCommand {
