@@ -193,6 +193,7 @@ func TestDeadLetterThatCannotReturnIsRepeated(t *testing.T) {
 	}
 }
 
+// The first copy is accepted late, before the second letter's copy is sent and lost.
 func TestLateAcceptanceBeforeDeadLetterCausesNoWait(t *testing.T) {
 	withRigs(t, withoutReturn(), func(t *testing.T, g *rig, from amqpjms.Consumer) {
 		g.answerWith(timedAnswer{30*time.Second + 50*time.Millisecond, amqptest.Accepted()}, timedAnswer{0, amqptest.NoAnswer()})
