@@ -22,9 +22,9 @@ func (s rowSet) first() int { return bits.TrailingZeros32(uint32(s)) }
 // A faultTable holds a product's faults, and an index that is derived from them. The Client checks each part of each
 // message that it sends, and most rows cannot apply to a given part.
 type faultTable struct {
-	rows []fault
+	filling sync.Once
+	rows    []fault
 
-	indexing  sync.Once
 	byPlace   [8]rowSet  // for each bit of places
 	byType    [32]rowSet // for each bit of typeSet
 	byHarm    [harmFatal + 1]rowSet
@@ -32,37 +32,33 @@ type faultTable struct {
 	opensBody rowSet
 }
 
-var (
-	artemisTable = faultTable{rows: artemisFaults[:]}
-	classicTable = faultTable{rows: classicFaults[:]}
-	brokerJTable = faultTable{rows: brokerJFaults[:]}
-	rabbitTable  = faultTable{rows: rabbitFaults[:]}
-	rabbit3Table = faultTable{rows: rabbit3Faults[:]}
-	emptyTable   faultTable
-)
+// Each table is filled once, on first use. Doing that at start would link every row's code into programs that check nothing.
+var artemisTable, classicTable, brokerJTable, rabbitTable, rabbit3Table, emptyTable faultTable
 
-// faults returns the table of the peer's product, which nothing changes afterwards. The index is built on first use,
-// because building it at start would link every row's code into programs that check nothing.
 func (p *Peer) faults() *faultTable {
-	t := &emptyTable
 	switch p.Product {
 	case productArtemis:
-		t = &artemisTable
+		return artemisTable.of(artemisFaults[:])
 	case productActiveMQ:
-		t = &classicTable
+		return classicTable.of(classicFaults[:])
 	case productBrokerJ:
-		t = &brokerJTable
+		return brokerJTable.of(brokerJFaults[:])
 	case productRabbitMQ:
-		t = &rabbitTable
+		return rabbitTable.of(rabbitFaults[:])
 	case productRabbitMQ3:
-		t = &rabbit3Table
+		return rabbit3Table.of(rabbit3Faults[:])
 	}
-	t.indexing.Do(t.index)
+	return &emptyTable
+}
+
+func (t *faultTable) of(rows []fault) *faultTable {
+	t.filling.Do(func() { t.fill(rows) })
 	return t
 }
 
-func (t *faultTable) index() {
-	for i, f := range t.rows {
+func (t *faultTable) fill(rows []fault) {
+	t.rows = rows
+	for i, f := range rows {
 		addIf := func(belongs bool, set *rowSet) {
 			if belongs {
 				*set |= 1 << i
