@@ -107,7 +107,8 @@ func (c *Consumer) browse(now time.Time) (Delivery, bool) {
 }
 
 // Settle applies the outcome of a delivery. It returns false and does nothing if the consumer no
-// longer holds the message, or has accepted it in a transaction.
+// longer holds the message, or has accepted it in a transaction. All deliveries of a message share one Ref, so
+// forget a delivery once it is settled or rolled back. Otherwise a late disposition can apply to the next delivery.
 func (c *Consumer) Settle(ref amqpjms.Ref, outcome amqpjms.Outcome) bool {
 	q, m := c.q, c.unsettled(ref)
 	if m == nil {
