@@ -1,0 +1,51 @@
+package amqpjmstest
+
+import (
+	"strings"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/wildcard"
+)
+
+// EnableWildcards lets a subscriber of a topic such as "orders.*" or "orders.#" receive the messages of all matching
+// topics, starting with the next message. Until then, such a name is a plain one.
+//
+// Dots divide a name into words. The word * matches one word, and # as the last word matches any number, including none.
+// If a subscriber's ClientOptions.Peer is [amqpjms.ActiveMQ], > takes the place of #. Broker-J's "amq.topic/orders.#"
+// works too. Queues never match wildcards, and a message that is sent to a pattern reaches only the subscribers of that
+// very name.
+func (b *Broker) EnableWildcards() {
+	b.lock()
+	defer b.unlock()
+	b.matchesWildcards = true
+}
+
+// syntaxOf returns the wildcards of the peer for which a subscriber's address is written.
+func syntaxOf(address string) wildcard.Syntax {
+	if peerOf(address) == amqpjms.ActiveMQ() {
+		return wildcard.Classic
+	}
+	return wildcard.Artemis
+}
+
+// wordsOf returns a topic's name with Broker-J's exchange as a word of its own, since the key can begin with a wildcard.
+func wordsOf(topic amqpjms.Destination) string {
+	const exchange = "amq.topic/"
+	if key, ok := strings.CutPrefix(topic.Name, exchange); ok {
+		return exchange + "." + key
+	}
+	return topic.Name
+}
+
+// publishToWildcards offers a letter to the subscriptions whose patterns match its topic.
+func (b *Broker) publishToWildcards(l letter) {
+	if !b.matchesWildcards || isTemporary(l.to) {
+		return
+	}
+	name := wordsOf(l.to)
+	for s, syntax := range b.wildcards {
+		if syntax.Match(wordsOf(s.terms.topic), name) && !syntax.IsPattern(name) {
+			s.offer(l)
+		}
+	}
+}
