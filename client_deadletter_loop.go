@@ -1,0 +1,51 @@
+package amqpjms
+
+import (
+	"slices"
+
+	"github.com/amqpjms/amqpjms/internal/selector"
+)
+
+// A letterLoop is a consumer's source, and a dead-letter queue whose messages reach that source.
+type letterLoop struct{ from, dead Destination }
+
+// warnOfOwnLetters warns, once per connection and pair of names, if the consumer will receive its own dead letters. It
+// cannot refuse, because such a program works until it gives up on a message, and a broker's wildcards can be configured.
+func (s *consumption) warnOfOwnLetters() {
+	loop := letterLoop{s.from.Destination, s.options.DeadLetter}
+	closesLoop := func(p *Peer) bool { return p.reaches(loop.dead, loop.from) }
+	if loop.dead.IsZero() || !s.conn.has(closesLoop) || loop.isBrokenBy(s.from.Selector) {
+		return
+	}
+	_, warned := s.conn.warned.LoadOrStore(loop, nil)
+	if !warned {
+		s.conn.log.Warn("amqpjms: the consumer also receives its own dead letters, so they can loop or be lost: "+
+			"choose a queue that its name does not match (ConsumeOptions.DeadLetter); see docs/wildcards.md",
+			"from", loop.from.brief(), "destination", quoteDestination(loop.dead))
+	}
+}
+
+// isBrokenBy reports whether a selector excludes the letters. It has selected the originals, so it must test something
+// in which a letter differs. A selector that does so in a broker's own syntax gets the benefit of the doubt.
+func (l letterLoop) isBrokenBy(text string) bool {
+	inLetter := func(name string) Value {
+		switch name {
+		case propertyDeadLetterReason, propertyDeadLetterSentTo:
+			return ValueOf(name, "some text")
+		case propertyDeadLetterSource:
+			return ValueOf(name, l.from.written())
+		case "AMQAddress", "JMSDestination":
+			return ValueOf(name, l.dead.written())
+		}
+		return Value{}
+	}
+	if !slices.ContainsFunc(selector.OutlineOf(text).Names, func(name string) bool { return inLetter(name).Exists() }) {
+		return false
+	}
+	parsed, err := ParseSelector(text)
+	if err != nil {
+		return true
+	}
+	selects, _ := parsed.EvaluateFunc(inLetter) // unknown if the original's own properties decide
+	return selects == Some(false)
+}

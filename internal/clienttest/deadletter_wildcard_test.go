@@ -1,0 +1,128 @@
+package clienttest
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/stretchr/testify/require"
+)
+
+const originalDestination = "DeadLetterOriginalDestination"
+
+func TestClientDeadLetterKeepsDestination(t *testing.T) {
+	type row struct {
+		peer              amqpjms.Peer
+		to, exchange, key string
+		want              any
+	}
+	withRigs(t, map[string]row{
+		"other":            {amqpjms.ActiveMQ(), "topic://é.eu", "", "", "é.eu"},
+		"own":              {amqpjms.ActiveMQ(), "queue://q", "", "", nil},
+		"own, bare":        {amqpjms.ActiveMQ(), "q", "", "", nil},
+		"none":             {amqpjms.Artemis(), "", "amq.topic", "k", nil},
+		"invalid UTF-8":    {amqpjms.Artemis(), "BAD", "", "", nil},
+		"huge":             {amqpjms.Artemis(), strings.Repeat("x", 30_000), "", "", nil},
+		"key":              {amqpjms.RabbitMQ(), "", "amq.topic", "a/b", "a/b"},
+		"invalid key":      {amqpjms.RabbitMQ(), "", "x", "BAD", nil},
+		"exchange":         {amqpjms.RabbitMQ(), "", "x", "a/b", "/exchanges/x/a%2Fb"},
+		"no key":           {amqpjms.RabbitMQ(), "", "x", "", "/exchanges/x"},
+		"default exchange": {amqpjms.RabbitMQ(), "", "", "q", nil},
+		"to before key":    {amqpjms.RabbitMQ(), "/queues/q", "retry", "k", nil},
+	}, func(t *testing.T, g *rig, r row) {
+		g.options.Peer = r.peer
+		g.dial()
+		m := amqp.Message{Value: "x", Properties: &amqp.MessageProperties{To: &r.to}, ApplicationProperties: map[string]any{originalDestination: "stale"},
+			Annotations: amqp.Annotations{"x-exchange": r.exchange, "x-routing-key": r.key}}
+		from := r.peer.QueuePrefix + "q"
+		g.broker.Publish(from, bytes.Replace(must(m.MarshalBinary()), []byte("BAD"), []byte("\xff\xff\xff"), 1))
+		require.NoError(t, <-g.consume(fromQueue(from), &amqpjms.ConsumeOptions{Attempts: 1, DeadLetter: amqpjms.Queue.Named("dead")}, failFor("x", io.EOF)))
+		letter := g.stored(r.peer.QueuePrefix + "dead")[0]
+		require.Equal(t, r.want, letter.ApplicationProperties[originalDestination])
+		require.True(t, letter.Value == "x" || r.key == "BAD", "not wrapped")
+	})
+}
+
+func TestClientDeadLetterOmitsDestinationToFit(t *testing.T) {
+	withRigs(t, map[string]bool{"Consume": false, "ConsumeTx": true}, func(t *testing.T, g *rig, transacts bool) {
+		g.answer("dead", amqptest.Answer{MaxMessage: 300})
+		g.dial()
+		to := strings.Repeat("t", 300)
+		g.broker.Publish("q", must((&amqp.Message{Value: "x", Properties: &amqp.MessageProperties{To: &to}}).MarshalBinary()))
+		ctx, o := g.within(time.Minute), &amqpjms.ConsumeOptions{Limit: 1, Attempts: 1, DeadLetter: amqpjms.Queue.Named("dead")}
+		if transacts {
+			require.NoError(t, g.ConsumeTx(ctx, fromQueue("q"), o, func(context.Context, *amqpjms.Tx, amqpjms.View) error { return io.EOF }))
+		} else {
+			require.NoError(t, g.Consume(ctx, fromQueue("q"), o, failFor("x", io.EOF)))
+		}
+		require.Equal(t, map[string]any{"DeadLetterReason": "EOF", "DeadLetterSource": "q"}, g.stored("dead")[0].ApplicationProperties)
+		require.NotContains(t, g.logs.String(), "cannot move")
+	})
+}
+
+// Classic does not refuse a message over 10 MiB, but closes the connection.
+func TestClientDeadLetterOmitsDestinationNearClassicsLimit(t *testing.T) {
+	type row struct {
+		size int
+		want any
+	}
+	withRigs(t, map[string]row{"near": {10<<20 - 300, nil}, "well below": {9 << 20, "q.eu"}}, func(t *testing.T, g *rig, r row) {
+		g.broker.Product = "ActiveMQ"
+		g.dial()
+		to, data := "queue://q.eu", bytes.Repeat([]byte("x"), r.size)
+		g.broker.Publish("queue://q.>", must((&amqp.Message{Data: [][]byte{data}, Properties: &amqp.MessageProperties{To: &to}}).MarshalBinary()))
+		require.NoError(t, <-g.consume(fromQueue("q.>"), &amqpjms.ConsumeOptions{Limit: 1, DeadLetter: amqpjms.Queue.Named("dead")}, givingUp))
+		letter := g.stored("queue://dead")[0]
+		require.Equal(t, r.want, letter.ApplicationProperties[originalDestination])
+		require.True(t, bytes.Equal(data, letter.GetData()), "the body has changed")
+	})
+}
+
+func TestClientWarnsOfOwnDeadLetters(t *testing.T) {
+	artemis, classic, queue, topic := amqpjms.Artemis(), amqpjms.ActiveMQ(), amqpjms.Queue.Named, amqpjms.Topic.Named
+	type row struct {
+		peer           amqpjms.Peer
+		from           amqpjms.Destination
+		dead, selector string
+		warnings       int
+	}
+	withRigs(t, map[string]row{
+		"any words":                     {artemis, queue("q.#"), "q.dead", "", 1},
+		"outside the pattern":           {artemis, queue("q.#"), "dead.q", "", 0},
+		"Artemis's option":              {artemis, queue("q.*?consumer-priority=5"), "q.dead", "", 1},
+		"a queue on a wildcard address": {artemis, queue("q.#::all"), "q.dead", "", 1},
+		"another queue's full name":     {artemis, queue("q.#"), "q.dead::q.dead", "", 0},
+		"its own full name":             {artemis, queue("q"), "q::q", "", 1},
+		"a subscriber on Artemis":       {artemis, topic("q.#"), "q.dead", "", 0},
+		"no further word":               {classic, queue("q.>"), "q", "", 1},
+		"a prefix":                      {classic, queue("queue://q.>"), "q.dead", "", 1},
+		"a list":                        {classic, queue("a, q.*"), "q.dead", "", 1},
+		"Classic's option":              {classic, queue("q?x=1"), "q?x=1.dead", "", 1},
+		"a topic in the letters' list":  {classic, queue("*.q"), "dead,topic://a.q", "", 0},
+		"too deep":                      {classic, queue("q.*"), "q.a.dead", "", 0},
+		"a subscriber on Classic":       {classic, topic("q.>"), "q.dead", "", 0},
+		"a broker without wildcards":    {amqpjms.BrokerJ(), queue("q.*"), "q.dead", "", 0},
+
+		"a selector on something else":   {classic, queue("q.>"), "q.dead", "kind IS NOT NULL AND kind <> 'DeadLetterReason'", 1},
+		"a selector without letters":     {classic, queue("q.>"), "q.dead", "region = 'eu' AND DeadLetterReason IS NULL", 0},
+		"a selector with some letters":   {classic, queue("q.>"), "q.dead", "region = 'eu' OR DeadLetterReason IS NULL", 1},
+		"a selector of letters":          {classic, queue("q.>"), "q.dead", "DeadLetterSource IS NOT NULL", 1},
+		"a selector without the queue":   {artemis, queue("q.#"), "q.dead", "AMQAddress <> 'q.dead'", 0},
+		"a selector without another one": {artemis, queue("q.#"), "q.dead", "AMQAddress <> 'q.test'", 1},
+		"a selector in Classic's syntax": {classic, queue("q.>"), "q.dead", "JMSDestination <> 'queue://q.dead'", 0},
+	}, func(t *testing.T, g *rig, r row) {
+		g.options.Peer = r.peer
+		g.dial()
+		from := amqpjms.Consumer{Destination: r.from, Selector: r.selector, AnySelector: true}
+		for range 2 {
+			require.NoError(t, <-g.consume(from, &amqpjms.ConsumeOptions{DeadLetter: queue(r.dead)}, nil))
+		}
+		require.Equal(t, r.warnings, strings.Count(g.logs.String(), "its own dead letters"))
+	})
+}
