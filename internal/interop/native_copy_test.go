@@ -1,0 +1,63 @@
+//go:build interop
+
+package interop
+
+import (
+	"net"
+	"testing"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// TestNativeCopiesProperties runs "Copying properties in Java" in docs/java-clients.md.
+func TestNativeCopiesProperties(t *testing.T) {
+	t.Parallel()
+	t.Run("copying all properties loses our message", func(t *testing.T) {
+		s := artemis().site(t)
+		client, from, to := s.service(t), s.node(t, "from"), s.node(t, "to")
+		client.sendTexts(t, from, "from the Client")
+		s.client.send(t, s.producer(from), &amqp.Message{Value: "from Prepare"})
+		s.transmit(t, from.destination, &amqp.Message{Value: "from plain go-amqp"})
+
+		copier, stop := startPropertyCopier(t, s.hostPort, from, to)
+		client.mailbox(t, to.consumer()).expect(t, "from plain go-amqp")
+		stop()
+		assert.Regexp(t, "AMQ139012.*JMS_AMQP_MA_x-opt-jms-", copier.log.tail())
+		assert.Empty(t, client.takeTexts(t, from))
+	})
+
+	t.Run("skipping the broker's properties passes it on", func(t *testing.T) {
+		s := artemis().site(t)
+		client, from, to := s.service(t), s.node(t, "from"), s.node(t, "to")
+		m := amqpjms.NewText("apples")
+		m.ReplyTo, m.CorrelationID, m.GroupID = from.destination, amqpjms.NewID(), amqpjms.Some("g")
+		m.Properties = []amqpjms.Entry{{Name: "quantity", Value: int32(3)}}
+		stamp := client.send(t, from.producer(), m)
+
+		_, stop := startPropertyCopier(t, s.hostPort, from, to, "skip")
+		copied := client.mailbox(t, to.consumer()).next(t)
+		stop()
+		assert.Equal(t, "apples", textIn(copied))
+		assert.Equal(t, int32(3), must(copied.Property("quantity").Int()))
+		assert.NotEqual(t, stamp.MessageID, must(copied.MessageID()))
+	})
+}
+
+// startPropertyCopier starts PropertyCopier.java. stop waits until it has closed its connection.
+func startPropertyCopier(t *testing.T, hostPort string, from, to node, options ...string) (copier *peer, stop func()) {
+	t.Helper()
+	_, port, err := net.SplitHostPort(hostPort)
+	require.NoError(t, err)
+	cmd := java("PropertyCopier", append([]string{port, from.destination.Name, to.destination.Name}, options...)...)
+	in, err := cmd.StdinPipe()
+	require.NoError(t, err)
+	copier = startPeer(t, "PropertyCopier", cmd)
+	copier.waitFor(t, "READY "+port, startLimit)
+	return copier, func() {
+		require.NoError(t, in.Close())
+		require.NoError(t, copier.finish(startLimit))
+	}
+}
