@@ -17,6 +17,7 @@ type javaSubscriber struct {
 	topic              string // "" for a new one
 	id, name, selector string
 	shared, noLocal    bool
+	transacted         bool
 	anySelector        bool // Consume refuses the selector without AnySelector
 }
 
@@ -42,8 +43,12 @@ func newTakeover(t *testing.T, a *app, r route, java javaSubscriber) takeover {
 
 func (o takeover) startJava(t *testing.T) {
 	t.Helper()
+	ack := "auto"
+	if o.java.transacted {
+		ack = "transacted"
+	}
 	o.app.must(t, command{Op: "connect", URL: o.appURL, ClientID: o.java.id})
-	o.app.must(t, command{Op: "subscribe", Consumer: "service", Destination: &o.sales.jms,
+	o.app.must(t, command{Op: "subscribe", Consumer: "service", Destination: &o.sales.jms, Ack: ack,
 		Subscription: o.java.name, Durable: true, Shared: o.java.shared, Selector: o.java.selector, NoLocal: o.java.noLocal})
 }
 
