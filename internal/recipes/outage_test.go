@@ -96,6 +96,7 @@ func TestOutage(t *testing.T) {
 		{"ExampleClient_Consume_untilEmpty", "broker", reports, brokerDown, [3]int{0, 0, 0}},
 		{"ExampleView_DeliveryCount", "database", orders, databaseDown, [3]int{0, 0, 0}},
 		{"ExampleClient_ConsumeTx", "refusing queue", orders, queueFails("shipments", amqpjmstest.Refusing), [3]int{0, 0, 0}},
+		{"ExampleTx_Reply_sendTo", "refusing queue", orders, queueFails("out", amqpjmstest.Refusing), [3]int{0, 0, 0}},
 		{"ExampleWorkers", "database", orders, databaseDown, [3]int{0, 0, 0}},
 		{"ExampleWorkers", "broker", orders, brokerDown, [3]int{0, 0, 0}},
 		{"ExampleConsumer_Open", "database", amqpjms.Topic.Named("sales"), databaseDown, [3]int{0, 0, 0}},
