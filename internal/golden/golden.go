@@ -6,7 +6,6 @@
 package golden
 
 import (
-	"encoding/hex"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -451,7 +450,7 @@ func (p *parser) takeBlock(text string) error {
 		return p.errorf("indented line outside a block, or not indented by two spaces")
 	}
 	digits, label, labelled := strings.Cut(body, " ; ")
-	b, err := hex.DecodeString(strings.ReplaceAll(digits, " ", ""))
+	b, err := parseHex(digits)
 	if err != nil || len(b) == 0 {
 		return p.errorf("invalid hex bytes %q", digits)
 	}
