@@ -398,6 +398,7 @@ public final class JmsApp {
         if (m == null) {
             return null;
         }
+        step = "read";
         // Before the session's state changes: recovery changes the message.
         JsonNode view = View.withBody(m);
         int mode = s.session().getAcknowledgeMode();
