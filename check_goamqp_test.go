@@ -66,9 +66,10 @@ func TestArrayWithoutData(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []bool{true, true, true}, got)
 	problems := Check(msg, BrokerJ())
-	require.Len(t, problems, 2)
+	require.Len(t, problems, 3)
 	require.Equal(t, productBrokerJ, problems[0].Who)
-	require.Equal(t, whoGoAMQP, problems[1].Who)
+	require.Equal(t, whoJMS, problems[1].Who)
+	require.Equal(t, whoGoAMQP, problems[2].Who)
 }
 
 // AMQP allows any number of zero-width elements.
@@ -76,6 +77,7 @@ func TestCheckDoesNotBlameAMQPForOurLimit(t *testing.T) {
 	problems := Check(encoded(t, `00 53 70 c0 02 01 41 00 53 77 e0 02 21 44`), BrokerJ())
 	require.Equal(t, []Problem{
 		{"body", "Qpid Broker-J", "an array whose elements have no bytes: ends the sender's link, session or connection by default"},
+		{"body", "Qpid JMS", "values nested 32 deep, or an array whose elements have no bytes: the application never gets the message, unless its Proton-J is older than 0.35"},
 		{"body", "go-amqp", "too many array elements of zero width: got 33, want at most 32: ends the link"},
 	}, problems)
 }

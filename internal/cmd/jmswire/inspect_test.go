@@ -176,6 +176,7 @@ func TestJSONOfAMessage(t *testing.T) {
 				`"body":{"t":"bytes","v":""},"problems":[` +
 				`{"in":"message-annotations","who":"AMQP 1.0","what":"key \"a\" is reserved: it does not start with x-"},` +
 				`{"in":"message-id","who":"AMQP 1.0","what":"id at byte 0: got boolean, want string, ulong, uuid or binary"},` +
+				`{"in":"message-id","who":"ActiveMQ Artemis","what":"an id of the wrong type: the broker closes a core or OpenWire consumer, and can lose the message"},` +
 				`{"in":"annotation \"a\"","who":"ActiveMQ Artemis","what":"a malformed value or invalid UTF-8: ends the sender's link, session or connection"},` +
 				`{"in":"annotation a","who":"AMQP 1.0","what":"a string is not valid UTF-8"},` +
 				`{"in":"annotation a","who":"Qpid JMS","what":"a string is not valid UTF-8: the application never gets the message"}],` +
