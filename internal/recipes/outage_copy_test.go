@@ -49,7 +49,7 @@ func sourceOfCopies(t *testing.T, names []string) string {
 		"signal.NotifyContext(", "s.NotifyContext(",
 		"fmt.Println(", "s.Store(", "log.Fatal(", "s.Exit(", "log.Print", "s.Log.Print",
 	)
-	playedParts := regexp.MustCompile(`(?m)^\t(sendTexts|sendRequests|failDeliveries|go stopAfter|printQueues|printReplies)\(.*$`)
+	playedParts := regexp.MustCompile(`(?m)^\t(sendTexts|sendRequests|failDeliveries|go publishOrders|go stopAfter|printQueues|printReplies)\(.*$`)
 	var copies, imports string
 	for _, name := range []string{"../../example_service_test.go", "../cmd/replier/main.go"} {
 		files := token.NewFileSet()
