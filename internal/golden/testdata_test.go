@@ -90,7 +90,7 @@ func TestCounts(t *testing.T) {
 		"service-bus/send-mqlight.txt":       {"mqlight 2.0.2019041500 (IBM MQ Light, JavaScript)": 9},
 		"service-bus/send-python.txt":        {"azure-servicebus 7.15.0 (Python)": 31},
 		"go-programs/go-amqp.txt":            {"go-amqp 1.7.0": 13},
-		"java-consumers/census.txt":          {"constructed": 1802},
+		"java-consumers/census.txt":          {"constructed": 1807},
 		"other-protocols/artemis.txt":        {"ActiveMQ Artemis 2.55.0": 15},
 		"other-protocols/classic.txt":        {"ActiveMQ Classic 6.3.1": 9},
 		"other-protocols/rabbitmq.txt":       {"RabbitMQ 4.2.5": 12},

@@ -139,6 +139,12 @@ func lengthSpecimens() (all []specimen) {
 		add("user-id", func(d *draft) { d.fields[amqpjms.FieldUserID] = encBinary(text) })
 		add("correlation-id, with a NUL that counts twice", func(d *draft) { d.fields[amqpjms.FieldCorrelationID] = encString("\x00" + text[2:]) })
 	}
+	for _, f := range []amqpjms.PropertiesField{amqpjms.FieldMessageID, amqpjms.FieldCorrelationID} {
+		for _, n := range []int{16_000, 17_000} { // Classic writes a binary id in hexadecimal
+			id := encBinary(strings.Repeat("b", n))
+			all = append(all, specimen{name: fmt.Sprintf("%v: binary of %d bytes", f, n), change: func(d *draft) { d.fields[f] = id }})
+		}
+	}
 	return all
 }
 
