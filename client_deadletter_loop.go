@@ -46,6 +46,13 @@ func (l letterLoop) isBrokenBy(text string) bool {
 	if err != nil {
 		return true
 	}
-	selects, _ := parsed.EvaluateFunc(inLetter) // unknown if the original's own properties decide
-	return selects == Some(false)
+	// The original's own properties are not known. If they are absent, a comparison is unknown, but IS NOT NULL is false.
+	ifAbsent, _ := parsed.EvaluateFunc(inLetter)
+	ifPresent, _ := parsed.EvaluateFunc(func(name string) Value {
+		if v := inLetter(name); v.Exists() {
+			return v
+		}
+		return ValueOf(name, "some text")
+	})
+	return ifAbsent == Some(false) && ifPresent == Some(false)
 }

@@ -45,6 +45,7 @@ func (c Consumer) deadLetterNotes(why string) []Entry {
 
 // roomForSentTo is the most that a message can have besides its body, if its letter is to say where it was sent. Brokers
 // limit those sections without announcing it. The lowest limit is that of Service Bus, 32 KB for a property.
+// The name is part of those sections, so this also bounds what it adds to a letter.
 const roomForSentTo = 30_000
 
 // sentTo returns the name to which an encoded message was sent, for its dead letter. It returns "" if that name is
@@ -58,8 +59,7 @@ func (v View) sentTo() string {
 	if field, _ := v.text(FieldTo); field.v == "" && peer.Product == productRabbitMQ {
 		to = v.rabbitRoute()
 	}
-	address, _ := peer.Address(own) // own.Name may be empty, or have the peer's prefix
-	if to.Name == own.Name || to.Name == peer.Destination(address, own.Kind, Queue).Name {
+	if to.Name == own.Name || peer.plainName(to) == peer.plainName(own) {
 		return ""
 	}
 	return to.Name

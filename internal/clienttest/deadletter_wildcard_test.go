@@ -49,6 +49,30 @@ func TestClientDeadLetterKeepsDestination(t *testing.T) {
 	})
 }
 
+func TestClientDeadLetterKnowsSpellingsOfItsQueue(t *testing.T) {
+	type row struct {
+		peer     amqpjms.Peer
+		from, to string
+		want     any
+	}
+	withRigs(t, map[string]row{
+		"Artemis's option":          {amqpjms.Artemis(), "q?consumer-priority=5", "q", nil},
+		"Classic's option":          {amqpjms.ActiveMQ(), "queue://q?consumer.exclusive=true", "queue://q", nil},
+		"the consumer's full name":  {amqpjms.Artemis(), "q::q", "q", nil},
+		"the sender's full name":    {amqpjms.Artemis(), "q", "q::q", nil},
+		"RabbitMQ's old format":     {amqpjms.RabbitMQ(), "/queues/q", "/amq/queue/q", nil},
+		"a wildcard with an option": {amqpjms.Artemis(), "q.#?consumer-priority=5", "q.eu", "q.eu"},
+		"a subscription's queue":    {amqpjms.Artemis(), "sales::billing", "sales", "sales"},
+		"a broker without options":  {amqpjms.BrokerJ(), "q?a", "q", "q"},
+	}, func(t *testing.T, g *rig, r row) {
+		g.options.Peer = r.peer
+		g.dial()
+		g.broker.Publish(r.from, must((&amqp.Message{Value: "x", Properties: &amqp.MessageProperties{To: &r.to}}).MarshalBinary()))
+		require.NoError(t, <-g.consume(fromQueue(r.from), &amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named("dead")}, givingUp))
+		require.Equal(t, r.want, g.stored(r.peer.QueuePrefix + "dead")[0].ApplicationProperties[originalDestination])
+	})
+}
+
 func TestClientDeadLetterOmitsDestinationToFit(t *testing.T) {
 	withRigs(t, map[string]bool{"Consume": false, "ConsumeTx": true}, func(t *testing.T, g *rig, transacts bool) {
 		g.answer("dead", amqptest.Answer{MaxMessage: 300})
@@ -109,13 +133,14 @@ func TestClientWarnsOfOwnDeadLetters(t *testing.T) {
 		"a subscriber on Classic":       {classic, topic("q.>"), "q.dead", "", 0},
 		"a broker without wildcards":    {amqpjms.BrokerJ(), queue("q.*"), "q.dead", "", 0},
 
-		"a selector on something else":   {classic, queue("q.>"), "q.dead", "kind IS NOT NULL AND kind <> 'DeadLetterReason'", 1},
-		"a selector without letters":     {classic, queue("q.>"), "q.dead", "region = 'eu' AND DeadLetterReason IS NULL", 0},
-		"a selector with some letters":   {classic, queue("q.>"), "q.dead", "region = 'eu' OR DeadLetterReason IS NULL", 1},
-		"a selector of letters":          {classic, queue("q.>"), "q.dead", "DeadLetterSource IS NOT NULL", 1},
-		"a selector without the queue":   {artemis, queue("q.#"), "q.dead", "AMQAddress <> 'q.dead'", 0},
-		"a selector without another one": {artemis, queue("q.#"), "q.dead", "AMQAddress <> 'q.test'", 1},
-		"a selector in Classic's syntax": {classic, queue("q.>"), "q.dead", "JMSDestination <> 'queue://q.dead'", 0},
+		"a selector on something else":     {classic, queue("q.>"), "q.dead", "kind IS NOT NULL AND kind <> 'DeadLetterReason'", 1},
+		"a selector without letters":       {classic, queue("q.>"), "q.dead", "region = 'eu' AND DeadLetterReason IS NULL", 0},
+		"a selector with some letters":     {classic, queue("q.>"), "q.dead", "region = 'eu' OR DeadLetterReason IS NULL", 1},
+		"a selector that needs a property": {artemis, queue("q.#"), "q.dead", "AMQAddress <> 'q.test' AND kind IS NOT NULL", 1},
+		"a selector of letters":            {classic, queue("q.>"), "q.dead", "DeadLetterSource IS NOT NULL", 1},
+		"a selector without the queue":     {artemis, queue("q.#"), "q.dead", "AMQAddress <> 'q.dead'", 0},
+		"a selector without another one":   {artemis, queue("q.#"), "q.dead", "AMQAddress <> 'q.test'", 1},
+		"a selector in Classic's syntax":   {classic, queue("q.>"), "q.dead", "JMSDestination <> 'queue://q.dead'", 0},
 	}, func(t *testing.T, g *rig, r row) {
 		g.options.Peer = r.peer
 		g.dial()
