@@ -19,9 +19,9 @@ func (s *consumption) warnOfOwnLetters() {
 	}
 	_, warned := s.conn.warned.LoadOrStore(loop, nil)
 	if !warned {
-		s.conn.log.Warn("amqpjms: the consumer also receives its own dead letters, so they can loop or be lost: "+
-			"choose a queue that its name does not match (ConsumeOptions.DeadLetter); see docs/wildcards.md",
-			"from", loop.from.brief(), "destination", quoteDestination(loop.dead))
+		s.conn.log.Warn("amqpjms: the consumer also receives its own dead letters, so they can loop forever: "+
+			"choose a dead-letter queue outside the consumer's wildcard or list (ConsumeOptions.DeadLetter); see docs/wildcards.md",
+			"from", loop.from.brief(), "to", loop.dead.brief())
 	}
 }
 
@@ -47,6 +47,7 @@ func (l letterLoop) isBrokenBy(text string) bool {
 		return true
 	}
 	// The original's own properties are not known. If they are absent, a comparison is unknown, but IS NOT NULL is false.
+	// A selector that needs one of them absent and another present fails both tests, and so gets no warning.
 	ifAbsent, _ := parsed.EvaluateFunc(inLetter)
 	ifPresent, _ := parsed.EvaluateFunc(func(name string) Value {
 		if v := inLetter(name); v.Exists() {
