@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/amqpjms/amqpjms"
@@ -52,7 +53,11 @@ func TestWildcardResendsToRealQueue(t *testing.T) {
 			in := c.start(t, s.scopedQueue(t, row.from).consumer(), options, c.retryingOnce(queue)).attached(t, 1)
 			c.sendTexts(t, eu, "order")
 			letter := c.mailbox(t, dead.consumer()).next(t)
-			assert.Equal(t, amqpjms.Some(queue.Name), originalDestination(letter))
+			if strings.HasPrefix(row.from, row.queue+"?") {
+				assert.Zero(t, originalDestination(letter), "options do not make it another queue")
+			} else {
+				assert.Equal(t, amqpjms.Some(queue.Name), originalDestination(letter))
+			}
 			require.NoError(t, c.Resend(patiently(t), queue, letter, nil))
 			c.sendTexts(t, eu, "marker")
 			in.expect(t, "order", "order", "order", "marker").stop()
