@@ -120,6 +120,18 @@ func TestReplayKeepsTheOriginOfARefusedLetter(t *testing.T) {
 	})
 }
 
+func TestReplayIgnoresAndRemovesTheOriginalDestination(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		sentTo := amqpjms.Entry{Name: "DeadLetterOriginalDestination", Value: "sales"}
+		s.send(t, "dead", "apples", 0, amqpjms.Entry{Name: "DeadLetterSource", Value: "orders"}, sentTo)
+		require.NoError(t, Replay(t.Context(), s.Client, queue("dead"), queue("parked"), "orders", "sales"))
+		assert.Empty(t, s.texts(t, "sales"))
+		require.Equal(t, []string{"apples"}, s.texts(t, "orders"))
+		assert.False(t, s.broker.Messages(queue("orders"))[0].Property(sentTo.Name).Exists())
+	})
+}
+
 func TestBridgeAsksOnceDespiteAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := newSite(t), newSite(t)
