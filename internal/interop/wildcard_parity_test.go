@@ -32,11 +32,12 @@ func TestWildcardParity(t *testing.T) {
 }
 
 // randomTopicPatterns returns n different patterns. The first matches every topic, so that no message is unroutable.
+// The second word, orders, keeps other tests' topics out, and lets a pattern begin with a wildcard.
 func randomTopicPatterns(random *rand.Rand, n int) []string {
-	patterns, words := []string{"orders.#"}, []string{"a", "ab", "*"}
+	patterns, words := []string{"*.orders.#"}, []string{"a", "ab", "*"}
 	for len(patterns) < n {
-		pattern := "orders"
-		for range random.IntN(5) {
+		pattern := words[random.IntN(len(words))] + ".orders"
+		for range random.IntN(4) {
 			pattern += "." + words[random.IntN(len(words))]
 		}
 		if random.IntN(2) == 0 {
@@ -63,7 +64,7 @@ func (s *site) matchedTopics(t *testing.T, c service, patterns []string) map[str
 	for _, pattern := range patterns {
 		subscribers[pattern] = c.mailbox(t, s.subscriberOf(t, pattern))
 	}
-	topics := topicTree("orders", 5)
+	topics := slices.Concat(topicTree("a.orders", 4), topicTree("ab.orders", 4))
 	for _, name := range topics {
 		c.sendTexts(t, s.scopedTopic(t, name), name)
 	}
