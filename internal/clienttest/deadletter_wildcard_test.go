@@ -61,6 +61,7 @@ func TestClientDeadLetterKnowsSpellingsOfItsQueue(t *testing.T) {
 		"the consumer's full name":  {amqpjms.Artemis(), "q::q", "q", nil},
 		"the sender's full name":    {amqpjms.Artemis(), "q", "q::q", nil},
 		"RabbitMQ's old format":     {amqpjms.RabbitMQ(), "/queues/q", "/amq/queue/q", nil},
+		"RabbitMQ 3's other prefix": {amqpjms.RabbitMQ3(), "/amq/queue/q", "/queue/q", nil},
 		"a wildcard with an option": {amqpjms.Artemis(), "q.#?consumer-priority=5", "q.eu", "q.eu"},
 		"a subscription's queue":    {amqpjms.Artemis(), "sales::billing", "sales", "sales"},
 		"a broker without options":  {amqpjms.BrokerJ(), "q?a", "q", "q"},
