@@ -20,7 +20,7 @@ func (s *consumption) warnOfOwnLetters() {
 	_, warned := s.conn.warned.LoadOrStore(loop, nil)
 	if !warned {
 		s.conn.log.Warn("amqpjms: the consumer also receives its own dead letters, so they can loop forever: "+
-			"choose a dead-letter queue outside the consumer's wildcard or list (ConsumeOptions.DeadLetter); see docs/wildcards.md",
+			"choose a dead-letter queue that the consumer does not receive from (ConsumeOptions.DeadLetter); see docs/wildcards.md",
 			"from", loop.from.brief(), "to", loop.dead.brief())
 	}
 }
@@ -47,7 +47,7 @@ func (l letterLoop) isBrokenBy(text string) bool {
 		return true
 	}
 	// The original's own properties are not known. If they are absent, a comparison is unknown, but IS NOT NULL is false.
-	// A selector that needs one of them absent and another present fails both tests, and so gets no warning.
+	// A selector that needs particular values, or only some of the properties, can fail both tests, and then gets no warning.
 	ifAbsent, _ := parsed.EvaluateFunc(inLetter)
 	ifPresent, _ := parsed.EvaluateFunc(func(name string) Value {
 		if v := inLetter(name); v.Exists() {
