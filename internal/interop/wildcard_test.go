@@ -8,8 +8,10 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // This file runs the usual case of docs/wildcards.md: a subscriber that reads each message's topic.
@@ -56,6 +58,25 @@ func (s service) startTx(t *testing.T, from amqpjms.Consumer, o amqpjms.ConsumeO
 
 func originalDestination(letter amqpjms.View) amqpjms.Opt[string] {
 	return must(letter.Property("DeadLetterOriginalDestination").Text())
+}
+
+func TestWildcardMessageWithoutTo(t *testing.T) {
+	t.Parallel()
+	on(t, func(t *testing.T, s *site) {
+		c, from := s.service(t), s.subscriberOf(t, "orders.#")
+		topic, dead := s.scopedTopic(t, "orders.eu"), s.scopedQueue(t, "dead.orders")
+		in := c.start(t, from, amqpjms.ConsumeOptions{DeadLetter: dead.destination}, refuseAll).attached(t, 1)
+		require.NoError(t, s.senderTo(t, topic, false).Send(patiently(t), &amqp.Message{Value: "poison"}, nil))
+		original := in.next(t)
+		letter := c.mailbox(t, dead.consumer()).next(t)
+		assert.Equal(t, from.Destination.Name, must(original.Destination()).Name)
+		var known amqpjms.Opt[string]
+		if s.broker.product == rabbit {
+			known = amqpjms.Some(topic.destination.Name)
+		}
+		assert.Equal(t, known, must(original.Annotation("x-routing-key").Text()))
+		assert.Equal(t, known, originalDestination(letter))
+	}, polyglotArtemis(), installedActiveMQ(), installedBrokerJ(), installedRabbitMQ())
 }
 
 // A poisonRoute leads from a sender through a broker to a consumer that gives up on every message.
