@@ -156,3 +156,46 @@ func TestSharedSubscriptionWithClientIDWarns(t *testing.T) {
 		require.Equal(t, 2*row.want, strings.Count(g.logs.String(), sharingWarning))
 	})
 }
+
+// Each value replaces the content of each kind of body. The getters of the received message decide whether a warning is due.
+func TestBodyThatContradictsItsKindWarns(t *testing.T) {
+	readers := map[amqpjms.MessageKind]func(amqpjms.View) bool{
+		amqpjms.TextMessage:   func(v amqpjms.View) bool { _, err := v.Text(); return err == nil },
+		amqpjms.BytesMessage:  func(v amqpjms.View) bool { _, err := v.Bytes(); return err == nil },
+		amqpjms.MapMessage:    func(v amqpjms.View) bool { _, err := v.Map(); return err == nil },
+		amqpjms.StreamMessage: func(v amqpjms.View) bool { _, err := v.Stream(); return err == nil },
+		amqpjms.ObjectMessage: func(v amqpjms.View) bool { _, err := v.Object(); return err == nil },
+		amqpjms.PlainMessage: func(v amqpjms.View) bool {
+			_, err := v.Payload()
+			return err == nil || must(v.Body()).Value == amqp.Null{}
+		},
+	}
+	contents := map[string]amqpjms.Body{
+		"none": {}, "null": {Value: amqp.Null{}}, "string": {Value: "a"}, "symbol": {Value: amqp.Symbol("a")}, "bytes": {Value: []byte("{}")},
+		"number": {Value: 1}, "map": {Value: map[string]any{"a": "b"}}, "list": {Value: []any{"a"}}, "array": {Value: []string{"a"}},
+		"data": {Data: [][]byte{[]byte("a")}}, "sequence": {Sequences: [][]any{{"a"}}},
+		"Value": {Value: amqpjms.ValueOf("", "a")}, "RawValue": {Value: amqpjms.RawValue("\xa0\x01a")},
+		"absent Value": {Value: amqpjms.Value{}}, "array of ubyte": {Value: amqpjms.RawValue("\xe0\x03\x01\x50a")},
+	}
+	for kind, reads := range readers {
+		t.Run(kind.String(), func(t *testing.T) {
+			withRigs(t, contents, func(t *testing.T, g *rig, body amqpjms.Body) {
+				const warning = "replace the whole Body"
+				g.dial()
+				must(g.Send(t.Context(), toQueue("without a kind"), &amqpjms.Message{Body: body}))
+				require.NotContains(t, g.logs.String(), warning)
+
+				body.Annotation = int8(kind)
+				must(g.Send(t.Context(), toQueue("q"), &amqpjms.Message{Body: body}))
+				must(g.Send(t.Context(), toQueue("q"), &amqpjms.Message{Body: body}))
+				var raw amqpjms.RawMessage
+				require.NoError(t, raw.Parse(g.broker.Messages("q")[1]))
+				want := 1
+				if reads(amqpjms.Consumer{}.ViewRaw(&raw, time.Now())) {
+					want = 0
+				}
+				require.Equal(t, want, strings.Count(g.logs.String(), warning))
+			})
+		})
+	}
+}
