@@ -151,10 +151,11 @@ func TestSplitDeliversEachPart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		s.send(t, "orders", "apples\npears\nplums", 0)
+		s.sendBare(t, "orders", amqp.NewMessage([]byte("figs\ndates")))
 		go s.ConsumeTx(t.Context(), from("orders"), nil, func(_ context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
 			return Split(tx, queue("items"), v)
 		})
-		assert.Equal(t, []string{"apples", "pears", "plums"}, s.texts(t, "items"))
+		assert.Equal(t, []string{"apples", "pears", "plums", "figs", "dates"}, s.texts(t, "items"))
 	})
 }
 
@@ -278,12 +279,16 @@ func TestRepairedCopiesNoTextFromAnotherBroker(t *testing.T) {
 // earlySite returns a Client of a broker whose clock is ahead. That broker delivers each message at once, whatever its delay.
 func earlySite(t *testing.T) (*amqpjms.Client, *amqptest.Broker) {
 	broker := &amqptest.Broker{Product: "apache-activemq-artemis"}
+	return dial(t, broker), broker
+}
+
+func dial(t *testing.T, broker *amqptest.Broker) *amqpjms.Client {
 	options := &amqpjms.ClientOptions{Conn: amqp.ConnOptions{IdleTimeout: -1}, Logger: slog.New(slog.DiscardHandler)}
 	options.DialContext = func(context.Context, string, string) (net.Conn, error) { return broker.Dial(), nil }
 	client, err := amqpjms.Dial(t.Context(), "amqp://test", options)
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, client.Close(context.Background())) })
-	return client, broker
+	return client
 }
 
 // sentAt returns a message as a sender encodes it whose clock shows now.
