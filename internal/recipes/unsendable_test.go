@@ -21,11 +21,11 @@ func TestBridgeGivesUpOnlyOnTheUnsendableMessageOfAGroup(t *testing.T) {
 	for name, bad := range map[string]amqp.Message{
 		"too large":                           {Value: strings.Repeat("x", 2000)},
 		"malformed delivery time":             {Value: "bad", Annotations: amqp.Annotations{"x-opt-delivery-time": "noon"}},
-		"value that the broker cannot handle": {Value: "bad", ApplicationProperties: map[string]any{"tags": []any{"a"}}},
+		"value that the broker cannot handle": {Value: "bad", ApplicationProperties: map[string]any{"sizes": []any{uint32(1)}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				source, target := &amqptest.Broker{Product: "apache-activemq-artemis"}, &amqptest.Broker{Product: "qpid"}
+				source, target := &amqptest.Broker{Product: "apache-activemq-artemis"}, &amqptest.Broker{Product: "ActiveMQ"}
 				target.Answer = func(amqptest.Attach) amqptest.Answer { return amqptest.Answer{MaxMessage: 1000} }
 				near, far, group := dial(t, source), dial(t, target), "customer-7"
 				var good []any
@@ -43,7 +43,7 @@ func TestBridgeGivesUpOnlyOnTheUnsendableMessageOfAGroup(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
 				require.NoError(t, Bridge(ctx, near, far, queue("orders"), queue("dead")))
-				assert.Equal(t, good, bodyValues(t, target, "orders"))
+				assert.Equal(t, good, bodyValues(t, target, "queue://orders"))
 				assert.Equal(t, []any{bad.Value}, bodyValues(t, source, "dead"))
 				assert.Empty(t, source.Messages("orders"))
 			})
