@@ -32,6 +32,8 @@ func TestPostgres(t *testing.T) {
 		{"relay on a read-only database", relayCannotDelete("ALTER DATABASE postgres SET default_transaction_read_only = on", "read-only")},
 		{"relay without permission to delete", relayCannotDelete(
 			"CREATE ROLE reader; GRANT SELECT ON outbox TO reader; ALTER ROLE shop SET role = reader", "permission denied")},
+		{"oversized row", oversizedRow},
+		{"unusual rows", unusualRows},
 		{"restart of PostgreSQL", databaseOutage(syscall.SIGINT)},
 		{"crash of PostgreSQL", databaseOutage(syscall.SIGQUIT)},
 		{"missing table", missingTable},
@@ -78,6 +80,30 @@ func relayCannotDelete(sql, reason string) func(*testing.T, *shop) {
 		require.Zero(t, len(s.browse(s.queue)), "sent messages")
 		require.Equal(t, "20", s.db.query("SELECT count(*) FROM outbox"))
 	}
+}
+
+// Each size is over a default limit: 10 MiB on Classic, and 16 MiB on RabbitMQ.
+func oversizedRow(t *testing.T, s *shop) {
+	s.sell(1, 50)
+	for _, size := range []int{11 << 20, 17 << 20} {
+		out, err := s.db.psql("-c", fmt.Sprintf("INSERT INTO outbox (body) VALUES (repeat('x', %d))", size)).CombinedOutput()
+		require.Error(t, err, "the table took %d bytes", size)
+		require.Contains(t, string(out), "outbox_body_check")
+	}
+	s.sell(51, 100)
+	s.relayAll()
+	require.Empty(t, s.finish(s.run(s.sink), 100))
+}
+
+// The relay can send the extremes of what the table takes.
+func unusualRows(t *testing.T, s *shop) {
+	s.db.query("INSERT INTO outbox (body) VALUES (''), (chr(1) || chr(65535) || chr(1114111)), (repeat(chr(128512), 250000))")
+	s.relayAll()
+	var texts []string
+	for _, v := range s.browse(s.queue) {
+		texts = append(texts, textIn(v))
+	}
+	require.Equal(t, []string{"", "\x01\uffff\U0010ffff", strings.Repeat("\U0001f600", 250000)}, texts)
 }
 
 // databaseOutage returns a test that stops PostgreSQL in the middle of a batch.
