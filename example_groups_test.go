@@ -2,9 +2,11 @@ package amqpjms_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log"
+	"strings"
 	"sync"
 
 	"github.com/amqpjms/amqpjms"
@@ -31,8 +33,8 @@ type groupState struct {
 func (r *resequencer) handle(_ context.Context, v amqpjms.View) error {
 	groupID, errID := v.GroupID()
 	groupSeq, errSeq := v.GroupSeq()
-	text, errText := v.Text()
-	if err := errors.Join(errID, errSeq, errText); err != nil {
+	body, errBody := v.Payload()
+	if err := errors.Join(errID, errSeq, errBody); err != nil {
 		return amqpjms.Permanent(err)
 	}
 	id, seq := groupID.Or(""), groupSeq.Or(0)
@@ -48,7 +50,7 @@ func (r *resequencer) handle(_ context.Context, v amqpjms.View) error {
 		r.groups[id] = group
 	}
 	if seq > group.last { // otherwise it is a duplicate
-		group.waiting[seq] = text.Or("")
+		group.waiting[seq] = string(body)
 	}
 	for {
 		event, ok := group.waiting[group.last+1]
@@ -112,29 +114,24 @@ func ExampleClient_Consume_totalOrder() {
 	}
 	defer client.Close(ctx)
 	ledger := amqpjms.Queue.Named("ledger")
-	for _, text := range []string{"open", "deposit", "close"} {
-		_, err := client.Send(ctx, amqpjms.Producer{Destination: ledger}, amqpjms.NewText(text))
-		if err != nil {
-			log.Fatal(err)
-		}
-	}
+	sendLedger(client, ledger)
 
-	options := &amqpjms.ConsumeOptions{Limit: 3}
+	options := &amqpjms.ConsumeOptions{Limit: 3, DeadLetter: amqpjms.Queue.Named("dead.ledger")}
 	options.Key = func(amqpjms.View) (amqpjms.GroupKey, error) {
 		return amqpjms.GroupKeyFrom("all")
 	}
 	failed := false
 	err = client.Consume(ctx, amqpjms.Consumer{Destination: ledger}, options, func(_ context.Context, v amqpjms.View) error {
-		text, err := v.Text()
+		body, err := v.Payload()
 		if err != nil {
 			return amqpjms.Permanent(err)
 		}
 		if !failed {
 			failed = true
-			fmt.Println("failed:", text.Or(""))
+			fmt.Println("failed:", string(body))
 			return errors.New("the database is busy")
 		}
-		fmt.Println("handled:", text.Or(""))
+		fmt.Println("handled:", string(body))
 		return nil
 	})
 	if err != nil {
@@ -145,4 +142,125 @@ func ExampleClient_Consume_totalOrder() {
 	// handled: open
 	// handled: deposit
 	// handled: close
+}
+
+// sendLedger sends the entries of one account, without a group.
+func sendLedger(client *amqpjms.Client, to amqpjms.Destination) {
+	for _, text := range []string{"open", "deposit", "close"} {
+		_, err := client.Send(context.Background(), amqpjms.Producer{Destination: to}, amqpjms.NewText(text))
+		if err != nil {
+			log.Fatal(err)
+		}
+	}
+}
+
+// A Key groups orders by a property. While Alice's first order is retried, her second one waits, and Bob's goes
+// ahead. With several replicas, the queue also needs an exclusive consumer; see docs/groups.md.
+func ExampleClient_Consume_keyFromProperty() {
+	broker := amqpjmstest.NewBroker()
+	defer broker.Close()
+	ctx := context.Background()
+	client, err := amqpjms.Dial(ctx, "amqp://test", broker.Options())
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(ctx)
+	orders := amqpjms.Queue.Named("orders")
+	sendOrders(client, orders)
+
+	options := &amqpjms.ConsumeOptions{Limit: 3, DeadLetter: amqpjms.Queue.Named("dead.orders")}
+	options.Key = func(v amqpjms.View) (amqpjms.GroupKey, error) {
+		return amqpjms.GroupKeyFrom(v.Property("customer")) // no group if it is missing
+	}
+	var stock warehouse
+	err = client.Consume(ctx, amqpjms.Consumer{Destination: orders}, options, func(_ context.Context, v amqpjms.View) error {
+		body, err := v.Payload()
+		if err != nil {
+			return amqpjms.Permanent(err)
+		}
+		err = stock.reserve(string(body))
+		if err != nil {
+			return err
+		}
+		fmt.Println(string(body))
+		return nil
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	// Output:
+	// {"customer":"Bob","article":"plums"}
+	// {"customer":"Alice","article":"apples"}
+	// {"customer":"Alice","article":"pears"}
+}
+
+// A Key groups orders by a field of their JSON. If Key returns an error, the message goes to DeadLetter.
+// With several replicas, the queue also needs an exclusive consumer; see docs/groups.md.
+func ExampleClient_Consume_keyFromJSON() {
+	broker := amqpjmstest.NewBroker()
+	defer broker.Close()
+	ctx := context.Background()
+	client, err := amqpjms.Dial(ctx, "amqp://test", broker.Options())
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(ctx)
+	orders := amqpjms.Queue.Named("orders")
+	sendOrders(client, orders)
+
+	options := &amqpjms.ConsumeOptions{Limit: 3, DeadLetter: amqpjms.Queue.Named("dead.orders")}
+	options.Key = func(v amqpjms.View) (amqpjms.GroupKey, error) {
+		body, err := v.Payload()
+		if err != nil {
+			return amqpjms.GroupKey{}, err
+		}
+		var order struct{ Customer string }
+		if err := json.Unmarshal(body, &order); err != nil || order.Customer == "" {
+			return amqpjms.GroupKey{}, err // no group if it is missing
+		}
+		return amqpjms.GroupKeyFrom(order.Customer)
+	}
+	var stock warehouse
+	err = client.Consume(ctx, amqpjms.Consumer{Destination: orders}, options, func(_ context.Context, v amqpjms.View) error {
+		body, err := v.Payload()
+		if err != nil {
+			return amqpjms.Permanent(err)
+		}
+		err = stock.reserve(string(body))
+		if err != nil {
+			return err
+		}
+		fmt.Println(string(body))
+		return nil
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	// Output:
+	// {"customer":"Bob","article":"plums"}
+	// {"customer":"Alice","article":"apples"}
+	// {"customer":"Alice","article":"pears"}
+}
+
+// sendOrders plays a sender that sets no group. It names the customer in a property and in the body.
+func sendOrders(client *amqpjms.Client, to amqpjms.Destination) {
+	for _, order := range []struct{ customer, article string }{{"Alice", "apples"}, {"Alice", "pears"}, {"Bob", "plums"}} {
+		m := amqpjms.NewText(fmt.Sprintf(`{"customer":%q,"article":%q}`, order.customer, order.article))
+		m.Properties = []amqpjms.Entry{{Name: "customer", Value: order.customer}}
+		_, err := client.Send(context.Background(), amqpjms.Producer{Destination: to}, m)
+		if err != nil {
+			log.Fatal(err)
+		}
+	}
+}
+
+// A warehouse plays a temporary failure: it has no apples until it has served another order.
+type warehouse struct{ restocked bool }
+
+func (w *warehouse) reserve(order string) error {
+	if strings.Contains(order, "apples") && !w.restocked {
+		return errors.New("out of apples")
+	}
+	w.restocked = true
+	return nil
 }

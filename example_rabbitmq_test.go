@@ -61,7 +61,7 @@ func ExampleClient_Consume_stream() {
 		}
 		event, err := v.Payload()
 		if err != nil {
-			return amqpjms.Permanent(err) // skips the event
+			return amqpjms.Permanent(err) // skips the event, which stays in the stream
 		}
 		_, err = fmt.Println(string(event)) // stands in for your database
 		if err != nil {
@@ -112,7 +112,8 @@ func ExampleClient_Consume_consumerTimeout() {
 	}}
 	orders := amqpjms.Consumer{Destination: amqpjms.Queue.Named("orders")}
 	err = client.Consume(ctx, orders, options, func(ctx context.Context, v amqpjms.View) error {
-		log.Println(v.Text())
+		body, err := v.Payload()
+		log.Println(string(body), err)
 		return nil
 	})
 	if err != nil {

@@ -25,7 +25,8 @@ func runShop(ctx context.Context, client *amqpjms.Client) error {
 			return err
 		})
 	}()
-	err := client.ConsumeTx(ctx, amqpjms.Consumer{Destination: orders}, nil, func(_ context.Context, tx *amqpjms.Tx, order amqpjms.View) error {
+	options := &amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named("dead.orders")} // for an order without a reply-to
+	err := client.ConsumeTx(ctx, amqpjms.Consumer{Destination: orders}, options, func(_ context.Context, tx *amqpjms.Tx, order amqpjms.View) error {
 		if _, err := tx.Send(amqpjms.Producer{Destination: reminders, DeliveryDelay: time.Hour}, amqpjms.NewText("unpaid")); err != nil {
 			return err
 		}

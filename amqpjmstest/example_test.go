@@ -41,18 +41,19 @@ func Example() {
 	if _, err := client.SendAll(ctx, amqpjms.Producer{Destination: orders}, []*amqpjms.Message{newOrder("apples", 3), newOrder("pears", 0)}); err != nil {
 		log.Fatal(err)
 	}
-	if err := client.Consume(ctx, amqpjms.Consumer{Destination: orders}, &amqpjms.ConsumeOptions{Limit: 2}, checkOrder); err != nil {
+	options := &amqpjms.ConsumeOptions{Limit: 2, DeadLetter: amqpjms.Queue.Named("dead.orders")}
+	if err := client.Consume(ctx, amqpjms.Consumer{Destination: orders}, options, checkOrder); err != nil {
 		log.Fatal(err)
 	}
 
 	fmt.Println("orders left:", len(broker.Messages(orders)))
-	for _, letter := range broker.Messages(amqpjms.Queue.Named("DLQ")) {
-		text, _ := letter.Text()
-		fmt.Println("rejected:", text.Or(""))
+	for _, order := range broker.Messages(options.DeadLetter) {
+		body, _ := order.Payload()
+		fmt.Println("dead letter:", string(body))
 	}
 	// Output:
 	// orders left: 0
-	// rejected: pears
+	// dead letter: pears
 }
 
 // The connection drops while a handler is running, so the message is redelivered.
