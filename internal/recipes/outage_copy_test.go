@@ -3,9 +3,6 @@ package recipes
 import (
 	"fmt"
 	"go/ast"
-	"go/format"
-	"go/parser"
-	"go/token"
 	"os"
 	"os/exec"
 	"path"
@@ -20,21 +17,14 @@ import (
 
 // withCopies runs a test on copies of the named functions, which are examples or belong to the replier.
 //
-// No package can import those functions. So withCopies builds a temporary package from the recipes, the test and the
-// copies, and runs the same test there. In that package, a generated withCopies passes the copies to the test.
+// No package can import those functions. So withCopies runs the same test again, with a generated file in place of
+// this one. That file's withCopies passes the copies to the test.
 func withCopies(t *testing.T, names []string, _ func(copies map[string]func(*scene))) {
-	sources := map[string][]byte{"copies_test.go": []byte(sourceOfCopies(t, names))}
-	for _, name := range []string{"recipes.go", "outage_test.go", "outage_scene_test.go"} {
-		source, err := os.ReadFile(name)
-		require.NoError(t, err)
-		sources[name] = source
-	}
-	dir, args := t.TempDir(), []string{"test", "-v", "-vet=off"}
-	for name, source := range sources {
-		require.NoError(t, os.WriteFile(filepath.Join(dir, name), source, 0o600))
-		args = append(args, filepath.Join(dir, name))
-	}
-	out, err := exec.Command("go", args...).CombinedOutput()
+	dir := t.TempDir()
+	copies, overlay := filepath.Join(dir, "copies.go"), filepath.Join(dir, "overlay.json")
+	require.NoError(t, os.WriteFile(copies, []byte(sourceOfCopies(t, names)), 0o600))
+	require.NoError(t, os.WriteFile(overlay, fmt.Appendf(nil, `{"Replace": {"outage_copy_test.go": %q}}`, copies), 0o600))
+	out, err := exec.Command("go", "test", "-v", "-vet=off", "-overlay", overlay, "-run", "^"+t.Name()+"$").CombinedOutput()
 	require.NoError(t, err, "%s", regexp.MustCompile(`(?m)^ *(===|--- PASS).*\n`).ReplaceAll(out, nil))
 	require.Contains(t, string(out), "--- PASS: "+t.Name()+"/")
 	t.Logf("%s", out)
@@ -46,37 +36,42 @@ func sourceOfCopies(t *testing.T, names []string) string {
 	inScene := strings.NewReplacer(
 		"amqpjmstest.NewBroker()", "s.broker", "defer broker.Close()", "",
 		"amqpjms.Dial(", "s.Dial(", "amqp.Dial(", "s.DialConn(", "ctx, url,", `ctx, "",`,
-		"signal.NotifyContext(", "s.NotifyContext(",
+		"signal.NotifyContext(", "s.NotifyContext(", "ctx := context.Background()", "ctx := s.running",
+		"defer client.Close(ctx)", "", "fmt.Printf(", "s.Log.Printf(",
 		"fmt.Println(", "s.Store(", "log.Fatal(", "s.Exit(", "log.Print", "s.Log.Print",
 	)
-	playedParts := regexp.MustCompile(`(?m)^\t(sendTexts|sendRequests|failDeliveries|go publishOrders|go stopAfter|printQueues|printReplies)\(.*$`)
-	var copies, imports string
-	for _, name := range []string{"../../example_service_test.go", "../cmd/replier/main.go"} {
-		files := token.NewFileSet()
-		file, err := parser.ParseFile(files, name, nil, 0)
-		require.NoError(t, err)
+	playedParts := regexp.MustCompile(`(?m)^\t(send[A-Z]\w+|failDeliveries|go publishOrders|go stopAfter|printQueues|printReplies)\(.*$` +
+		`|^\torder := amqpjms.NewText.*\n\tif .*\n.*\n\t}|\bLimit:\s+\d+,?`)
+	helper := regexp.MustCompile(`^(type |func \(\w+ \*)(resequencer|groupState|warehouse)\b`)
+	var copies, helpers, imports string
+	for _, file := range copiedFiles(t) {
+		var used string
 		for _, declaration := range file.Decls {
+			if source := file.source(declaration); helper.MatchString(source) {
+				helpers += source + "\n"
+				used += source
+			}
 			f, ok := declaration.(*ast.FuncDecl)
 			if !ok || !slices.Contains(names, f.Name.Name) {
 				continue
 			}
-			var original strings.Builder
-			require.NoError(t, format.Node(&original, files, f.Body))
-			body := inScene.Replace(playedParts.ReplaceAllString(original.String(), ""))
+			body := inScene.Replace(playedParts.ReplaceAllString(file.source(f.Body), ""))
 			if f.Type.Results != nil {
 				body = "{ s.Exit(func() error " + body + "()) }"
 			}
 			copies += fmt.Sprintf("%q: func(s *scene) %s,\n", f.Name.Name, body)
+			used += body
 		}
 		for _, spec := range file.Imports {
 			pkg := strings.TrimPrefix(path.Base(strings.Trim(spec.Path.Value, `"`)), "go-")
-			if strings.Contains(copies, pkg+".") && !strings.Contains(imports, spec.Path.Value) {
+			if strings.Contains(used, pkg+".") && !strings.Contains(imports, spec.Path.Value) {
 				imports += spec.Path.Value + "\n"
 			}
 		}
 	}
 	return `package recipes
 import ("testing"; ` + imports + `)
+` + helpers + `
 func withCopies(_ *testing.T, _ []string, test func(map[string]func(*scene))) {
 	test(map[string]func(*scene){` + copies + `})
 }`

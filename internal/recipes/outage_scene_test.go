@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"runtime"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -20,7 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A scene surrounds a program in TestOutage, in a synctest bubble. Its exported names are those that the copies of
+// A scene surrounds a program in a synctest bubble. Its exported names are those that the copies of
 // examples use; see sourceOfCopies.
 type scene struct {
 	Log *log.Logger
@@ -44,8 +45,9 @@ func newScene(running context.Context, t *testing.T) *scene {
 
 const writeTime = 10 * time.Millisecond
 
-// Store writes a text to the database.
-func (s *scene) Store(text string) (int, error) {
+// Store writes a line to the database.
+func (s *scene) Store(words ...string) (int, error) {
+	text := strings.Join(words, " ")
 	time.Sleep(writeTime)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -66,8 +68,12 @@ func (s *scene) NotifyContext(context.Context, ...os.Signal) (context.Context, c
 	return context.WithCancel(s.running)
 }
 
-func (s *scene) Dial(context.Context, string, *amqpjms.ClientOptions) (*amqpjms.Client, error) {
-	return s.client(s.broker), nil
+func (s *scene) Dial(_ context.Context, _ string, o *amqpjms.ClientOptions) (*amqpjms.Client, error) {
+	options := s.broker.Options()
+	if o != nil {
+		options.ClientID = o.ClientID
+	}
+	return s.clientWith(options), nil
 }
 
 func (s *scene) DialConn(ctx context.Context, _ string, o *amqp.ConnOptions) (*amqp.Conn, error) {
@@ -80,8 +86,9 @@ func (s *scene) DialConn(ctx context.Context, _ string, o *amqp.ConnOptions) (*a
 }
 
 // client returns a new Client, or ends the program.
-func (s *scene) client(b *amqpjmstest.Broker) *amqpjms.Client {
-	options := b.Options()
+func (s *scene) client(b *amqpjmstest.Broker) *amqpjms.Client { return s.clientWith(b.Options()) }
+
+func (s *scene) clientWith(options *amqpjms.ClientOptions) *amqpjms.Client {
 	options.Logger = slog.New(slog.DiscardHandler)
 	client, err := amqpjms.Dial(s.t.Context(), "amqp://test", options)
 	if err != nil {

@@ -95,6 +95,7 @@ func TestOutage(t *testing.T) {
 		{"ExampleClient_Consume_untilEmpty", "database", reports, databaseDown, [3]int{0, 0, 0}},
 		{"ExampleClient_Consume_untilEmpty", "broker", reports, brokerDown, [3]int{0, 0, 0}},
 		{"ExampleClient_Consume_wildcard", "database", amqpjms.Topic.Named("orders.eu"), databaseDown, [3]int{0, 0, 0}},
+		{"ExampleClient_Consume_keyFromProperty", "broker", orders, brokerDown, [3]int{0, 0, 0}},
 		{"ExampleView_DeliveryCount", "database", orders, databaseDown, [3]int{0, 0, 0}},
 		{"ExampleClient_ConsumeTx", "refusing queue", orders, queueFails("shipments", amqpjmstest.Refusing), [3]int{0, 0, 0}},
 		{"ExampleTx_Reply_sendTo", "refusing queue", orders, queueFails("out", amqpjmstest.Refusing), [3]int{0, 0, 0}},
