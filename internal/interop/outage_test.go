@@ -55,23 +55,28 @@ func TestOutageOfWorkersExampleOnRabbitMQ(t *testing.T) {
 	require.Empty(t, client.textsIn(t, s.name))
 }
 
-// buildWorkersExample compiles ExampleWorkers as pkg.go.dev shows it, with flakyDatabase and the test's broker and queue.
+// buildWorkersExample compiles ExampleWorkers with flakyDatabase and the test's broker and queue.
 func buildWorkersExample(t *testing.T, hostPort, queue string) (program string) {
-	files := token.NewFileSet()
-	file, err := parser.ParseFile(files, "../../example_service_test.go", nil, parser.ParseComments)
-	require.NoError(t, err)
-	examples := slices.DeleteFunc(doc.Examples(file), func(e *doc.Example) bool { return e.Name != "Workers" })
-	require.Len(t, examples, 1)
-	var shown strings.Builder
-	require.NoError(t, format.Node(&shown, files, examples[0].Play))
-	source := replacedIn(t, shown.String(), map[string]string{
+	return buildServiceExample(t, "Workers", flakyDatabase, map[string]string{
 		`"amqp://localhost"`: strconv.Quote("amqp://" + hostPort),
 		`"orders"`:           strconv.Quote(queue),
 		`"time"`:             `"time"; "sync"`,
 		"fmt.Println(":       "store(",
 	})
-	program = filepath.Join(t.TempDir(), "workers")
-	require.NoError(t, os.WriteFile(program+".go", []byte(source+flakyDatabase), 0o600))
+}
+
+// buildServiceExample compiles an example as pkg.go.dev shows it, with added declarations and other changes.
+func buildServiceExample(t *testing.T, name, added string, changes map[string]string) (program string) {
+	files := token.NewFileSet()
+	file, err := parser.ParseFile(files, "../../example_service_test.go", nil, parser.ParseComments)
+	require.NoError(t, err)
+	examples := slices.DeleteFunc(doc.Examples(file), func(e *doc.Example) bool { return e.Name != name })
+	require.Len(t, examples, 1)
+	var shown strings.Builder
+	require.NoError(t, format.Node(&shown, files, examples[0].Play))
+	source := replacedIn(t, shown.String(), changes) + added
+	program = filepath.Join(t.TempDir(), name)
+	require.NoError(t, os.WriteFile(program+".go", []byte(source), 0o600))
 	outputOf(t, exec.Command("go", "build", "-o", program, program+".go"))
 	return program
 }
