@@ -308,7 +308,7 @@ func (v Value) MarshalJSON() ([]byte, error) {
 		return json.Marshal(valueJSON{Error: err.Error()})
 	}
 	out := valueJSON{Type: v.Type()}
-	if _, encoded := content.(RawValue); !encoded && !v.s.isText() && v.s.typ != wire.Timestamp {
+	if _, encoded := content.(RawValue); v.named || !encoded && !v.s.isText() && v.s.typ != wire.Timestamp {
 		out.Value, _ = json.Marshal(content) // fails for NaN, and for keys that are not strings
 	}
 	if out.Value == nil {
