@@ -597,6 +597,9 @@ const (
 // typeOfDescribed returns go-amqp's type of described values, which its link filters use.
 func typeOfDescribed() reflect.Type { return reflect.TypeFor[amqp.LinkFilter]().In(0).Elem().Elem() }
 
+// IsLifetimePolicy reports whether v is a lifetime policy, a described list that go-amqp decodes as a number.
+func IsLifetimePolicy(v any) bool { return ownType(v, lifetimePolicy) }
+
 // ownType reports whether v has the go-amqp type of this name.
 func ownType(v any, name string) bool {
 	t := reflect.TypeOf(v)
