@@ -35,13 +35,29 @@ func (d *Destination) Set(text string) error {
 	scheme, name, _ := strings.Cut(strings.TrimRight(text, "\r\n"), "://")
 	var kind DestinationKind
 	if text != "" && (kind.Set(scheme) != nil || !kind.valid() || name == "") {
-		return invalid("destination", quote(text), "want queue://NAME or topic://NAME")
+		return invalid("destination", quote(text), "want queue://NAME or topic://NAME"+adviseSpelling(text))
 	}
 	if err := checkText("destination", name); err != nil {
 		return err
 	}
 	*d = kind.Named(name)
 	return nil
+}
+
+// adviseSpelling returns what to write instead of a result of [Destination.String], or "" for other text.
+func adviseSpelling(text string) string {
+	if text == (Destination{}).String() {
+		return `: write ""`
+	}
+	for _, kind := range kindWords() {
+		if name, ok := strings.CutPrefix(text, kind.value.String()+" "); ok && kind.value.valid() && name != "" {
+			if plain, err := strconv.Unquote(name); err == nil && kind.value.Named(plain).String() == text {
+				name = plain
+			}
+			return ": write " + quote(kind.words[0]+"://"+name)
+		}
+	}
+	return ""
 }
 
 // UnmarshalText reads the text form used by [DeliveryMode.Set], or any number, as in a map key.
