@@ -64,3 +64,26 @@ func TestCallsThatDoNotReadTheBody(t *testing.T) {
 		})
 	}
 }
+
+// Compressed data is recognized by its first invalid byte, and data without such an encoding is not read.
+func TestOutgoingDoesNotScanTheBody(t *testing.T) {
+	page := os.Getpagesize()
+	for name, row := range map[string]struct {
+		encoding, start string
+		want            MessageKind
+	}{
+		"no encoding": {"", "{", TextMessage},
+		"charset":     {"UTF-8", "{", TextMessage},
+		"gzip":        {"gzip", gzipStart, BytesMessage},
+	} {
+		t.Run(name, func(t *testing.T) {
+			data := must(syscall.Mmap(-1, 0, 3*page, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE))
+			defer syscall.Munmap(data)
+			copy(data, row.start)
+			require.NoError(t, syscall.Mprotect(data[page:2*page], syscall.PROT_NONE))
+			debug.SetPanicOnFault(true)
+			b := Body{ContentType: "application/json", ContentEncoding: row.encoding, Data: [][]byte{data}}
+			require.NotPanics(t, func() { assert.Equal(t, row.want, b.Outgoing(Peer{}).Kind()) })
+		})
+	}
+}

@@ -26,6 +26,7 @@ import (
 //   - Parts omits an empty content-type or content-encoding, an expiry time of 0, and a delivery time before the timestamp.
 //   - If the consumer's Peer cannot write the message's delay, Parts gives the Stamp's Peer a delay form that can.
 //   - Append omits a ttl of 0 if the broker would expire the message because of it.
+//   - Append makes compressed text a BytesMessage if the message states no kind; see [Body.Outgoing].
 //   - Append refuses a message that has both a delay and the AMQ_SCHEDULED_DELAY property.
 //
 // The Message keeps the values that brokers use for routing and deduplication, such as Artemis's _AMQ_DUPL_ID. To

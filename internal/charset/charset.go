@@ -4,6 +4,7 @@ package charset
 import (
 	"bytes"
 	"strings"
+	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
 )
@@ -54,7 +55,14 @@ func (c Charset) String() string {
 // Lookup returns the charset with a name or alias registered with IANA or known to Java. Case does
 // not matter.
 func Lookup(name string) (c Charset, ok bool) {
-	switch strings.ToLower(name) {
+	lower := make([]byte, 0, 32) // strings.ToLower would allocate for "UTF-8"
+	for _, r := range name {
+		if len(lower) > cap(lower)-utf8.UTFMax { // longer than any name
+			return 0, false
+		}
+		lower = utf8.AppendRune(lower, unicode.ToLower(r))
+	}
+	switch string(lower) {
 	case "utf-8", "utf8", "csutf8", "unicode-1-1-utf-8":
 		return UTF8, true
 	case "us-ascii", "ascii", "us", "iso-ir-6", "ansi_x3.4-1968", "ansi_x3.4-1986", "iso_646.irv:1991", "iso_646.irv:1983",
