@@ -263,7 +263,7 @@ func showDelays(out io.Writer) error {
 		m := &amqp.Message{Value: "wake up"}
 		stamp, err := amqpjms.Producer{Peer: peer, DeliveryDelay: delay}.Prepare(m, sent)
 		if err != nil {
-			fmt.Fprintf(w, "  %s\t%s\n", peer.Product, reason(err))
+			fmt.Fprintf(w, "  %s\t%s\n", peer.Product, strings.Replace(reason(err), ": use ", ":\n\tuse ", 1)) // advice gets its own line
 			continue
 		}
 		asked, read, err := delayOnWire(m, peer, stamp.Peer.Delay)
