@@ -26,7 +26,7 @@ func unwrappedGroupKey(v any) (GroupKey, error) {
 			return inner, nil
 		case Value:
 			if inner.err != nil {
-				return GroupKey{}, inner.err
+				return refuse(asCause(inner.err))
 			}
 		}
 		if isPlainKey(inner) {
