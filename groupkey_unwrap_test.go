@@ -117,8 +117,8 @@ func TestGroupKeyFromStillRefuses(t *testing.T) {
 		"time out of range":            {time.Unix(1<<60, 0), "want string"},
 		"invalid UTF-8":                {Some(customer("\xff")), "not valid UTF-8"},
 		"symbol that is not ASCII":     {addressOf(amqp.Symbol("é")), "not ASCII"},
-		"malformed Value":              {malformed, errorOnly(malformed.Text()).Error()},
-		"pointer to a malformed Value": {&malformed, errorOnly(malformed.Text()).Error()},
+		"malformed Value":              {malformed, `value "p" string: string is not valid UTF-8`},
+		"pointer to a malformed Value": {&malformed, `value "p" string: string is not valid UTF-8`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			k, err := GroupKeyFrom(row.v)
