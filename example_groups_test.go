@@ -214,11 +214,11 @@ func ExampleClient_Consume_keyFromJSON() {
 		if err != nil {
 			return amqpjms.GroupKey{}, err
 		}
-		var order struct{ Customer string }
-		if err := json.Unmarshal(body, &order); err != nil || order.Customer == "" {
-			return amqpjms.GroupKey{}, err // no group if it is missing
+		var order struct{ Customer any } // a string or a number
+		if err := json.Unmarshal(body, &order); err != nil {
+			return amqpjms.GroupKey{}, err
 		}
-		return amqpjms.GroupKeyFrom(order.Customer)
+		return amqpjms.GroupKeyFrom(order.Customer) // no group if it is missing
 	}
 	var stock warehouse
 	err = client.Consume(ctx, amqpjms.Consumer{Destination: orders}, options, func(_ context.Context, v amqpjms.View) error {
