@@ -1,0 +1,96 @@
+//go:build interop
+
+package interop
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/recipes"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// TestGroupPropertyOnClassic runs the Key for the application property JMSXGroupID in docs/groups.md.
+func TestGroupPropertyOnClassic(t *testing.T) {
+	t.Parallel()
+	var manual amqpjms.ConsumeOptions
+	recipes.HonorGroupProperty(&manual)
+	property := amqp.Message{ApplicationProperties: map[string]any{"JMSXGroupID": "g"}}
+	groupID := amqp.Message{Properties: &amqp.MessageProperties{GroupID: ptr("g")}}
+	for name, row := range map[string]struct {
+		message  amqp.Message
+		options  amqpjms.ConsumeOptions
+		warnings int
+		ordered  bool
+	}{
+		"property":          {message: property, warnings: 1},
+		"property with Key": {message: property, options: manual, ordered: true},
+		"group-id":          {message: groupID, ordered: true},
+		"group-id with Key": {message: groupID, options: manual, ordered: true},
+		"no group":          {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := installedActiveMQ().site(t)
+			client, q := s.service(t), s.node(t, "grouped")
+			sent := []string{"0", "1", "2", "3"}
+			for _, text := range sent {
+				row.message.Value = text
+				s.transmit(t, q.destination, &row.message)
+			}
+
+			var mu sync.Mutex
+			var handled []string
+			fails := map[string]bool{"0": true, "2": true}
+			row.options.Handlers, row.options.Limit = 4, len(sent)
+			require.NoError(t, client.Consume(patiently(t), q.consumer(), &row.options, func(_ context.Context, v amqpjms.View) error {
+				mu.Lock()
+				defer mu.Unlock()
+				text := textIn(v)
+				if fails[text] {
+					delete(fails, text)
+					return errors.New("the database is busy")
+				}
+				handled = append(handled, text)
+				return nil
+			}))
+			t.Log("handled:", handled)
+			assert.ElementsMatch(t, sent, handled)
+			if row.ordered {
+				assert.Equal(t, sent, handled)
+			}
+			assert.Equal(t, row.warnings, strings.Count(client.log.tail(), "JMSXGroupID as an application property"))
+		})
+	}
+}
+
+// TestPlainRequestToTopicOnArtemis runs the limit and workaround in "Sharing a queue with plain AMQP programs" in docs/artemis.md.
+func TestPlainRequestToTopicOnArtemis(t *testing.T) {
+	t.Parallel()
+	s := installedArtemis().site(t)
+	client, topic := s.service(t), s.topic(t, s.name)
+	requests := client.mailbox(t, topic.consumer())
+	replies, err := s.session.NewReceiver(patiently(t), "", &amqp.ReceiverOptions{DynamicAddress: true})
+	require.NoError(t, err)
+	s.transmit(t, topic.destination, &amqp.Message{Value: "request", Properties: &amqp.MessageProperties{MessageID: "request-1", ReplyTo: ptr(replies.Address())}})
+	request := requests.next(t)
+
+	require.NoError(t, client.Reply(patiently(t), request, amqpjms.NewText("from Reply")))
+
+	answer, err := request.Answer(amqpjms.CorrelationIDFirst)
+	require.NoError(t, err)
+	answer.Destination.Kind = amqpjms.Queue
+	reply := amqpjms.NewText("from Send")
+	reply.CorrelationID = answer.CorrelationID
+	client.send(t, amqpjms.Producer{Destination: answer.Destination}, reply)
+
+	first, err := replies.Receive(patiently(t), nil)
+	require.NoError(t, err)
+	assert.Equal(t, "from Send", first.Value, "the earlier reply is lost")
+	assert.Equal(t, "request-1", first.Properties.CorrelationID)
+}
