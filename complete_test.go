@@ -341,7 +341,7 @@ func requireStated(t *testing.T, where string, had, got *amqp.Message, now time.
 	if len(fields.UserID) == 0 {
 		fields.UserID = []byte("library")
 	}
-	if created := now; fields.CreationTime == nil {
+	if created := now; fields.CreationTime == nil || fields.CreationTime.IsZero() { // NMS sends the zero time for no timestamp
 		fields.CreationTime = &created
 	}
 	if expiry := now.Add(header.TTL); fields.AbsoluteExpiryTime == nil && header.TTL > 0 {

@@ -64,6 +64,13 @@ func ProtocolKeys() []Key {
 		"set.JMSMessageID", "set.JMSCorrelationID", "set.JMSReplyTo", "set.JMSXGroupID", "sentAfter", "deliveredBefore")...)
 }
 
+// NMSKeys returns the keys of testdata/nms: [SendKeys], a few more settings, and what NMS set or read.
+func NMSKeys() []Key {
+	return slices.Concat(SendKeys(), viewKeys(""), kind(Text, "set.contentType"),
+		kind(Typed, "set.messageID", "set.correlationID", "set.messageTimeToLive", "header.ttl"),
+		[]Key{{Name: "getters", Kind: Text, Named: true}})
+}
+
 // EncoderKeys returns the keys of testdata/encoders: the bytes and the fields in them.
 func EncoderKeys() []Key {
 	return slices.Concat(kind(Text, "note"), kind(Wire, "wire"), fieldKeys(), oursKeys())

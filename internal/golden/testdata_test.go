@@ -20,6 +20,7 @@ func sets() map[string][]Key {
 		"hand":             HandKeys(),
 		"service-bus":      ServiceBusKeys(),
 		"go-programs":      ProgramKeys(),
+		"nms":              NMSKeys(),
 		"selectors":        SelectorKeys(),
 		"other-protocols":  ProtocolKeys(),
 		"java-consumers":   CensusKeys(),
@@ -90,6 +91,8 @@ func TestCounts(t *testing.T) {
 		"service-bus/send-mqlight.txt":       {"mqlight 2.0.2019041500 (IBM MQ Light, JavaScript)": 9},
 		"service-bus/send-python.txt":        {"azure-servicebus 7.15.0 (Python)": 31},
 		"go-programs/go-amqp.txt":            {"go-amqp 1.7.0": 13},
+		"nms/receive.txt":                    {"amqpjms f6d566a": 33},
+		"nms/send.txt":                       {"NMS.AMQP 2.4.0": 53},
 		"java-consumers/census.txt":          {"constructed": 1807},
 		"other-protocols/artemis.txt":        {"ActiveMQ Artemis 2.55.0": 15},
 		"other-protocols/classic.txt":        {"ActiveMQ Classic 6.3.1": 9},
@@ -182,6 +185,9 @@ func TestCasesSayWhatTheyExpect(t *testing.T) {
 			require.Equal(t, has("error.step") && reached.V != "not delivered to the application", has("error.class"), c.At())
 			require.Equal(t, has("type"), has("body"), c.At())
 			require.Equal(t, has("type"), has("receivedAfter"), c.At())
+		case "nms":
+			require.True(t, has("set.message") && has("set.destination"), c.At())
+			require.NotEqual(t, has("wire") && has("type") && has("body"), has("error.step"), c.At())
 		case "hand":
 			require.True(t, has("wire") && has("note"), c.At())
 		case "service-bus":
