@@ -3,8 +3,9 @@
 package interop
 
 import (
-	"net"
+	"net/url"
 	"testing"
+	"time"
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
@@ -22,7 +23,7 @@ func TestNativeCopiesProperties(t *testing.T) {
 		s.client.send(t, s.producer(from), &amqp.Message{Value: "from Prepare"})
 		s.transmit(t, from.destination, &amqp.Message{Value: "from plain go-amqp"})
 
-		copier, stop := startPropertyCopier(t, s.hostPort, from, to)
+		copier, stop := startPropertyCopier(t, "core://"+s.hostPort, from, to)
 		client.mailbox(t, to.consumer()).expect(t, "from plain go-amqp")
 		stop()
 		assert.Regexp(t, "AMQ139012.*JMS_AMQP_MA_x-opt-jms-", copier.log.tail())
@@ -37,7 +38,7 @@ func TestNativeCopiesProperties(t *testing.T) {
 		m.Properties = []amqpjms.Entry{{Name: "quantity", Value: int32(3)}}
 		stamp := client.send(t, from.producer(), m)
 
-		_, stop := startPropertyCopier(t, s.hostPort, from, to, "skip")
+		_, stop := startPropertyCopier(t, "core://"+s.hostPort, from, to, "skip")
 		copied := client.mailbox(t, to.consumer()).next(t)
 		stop()
 		assert.Equal(t, "apples", textIn(copied))
@@ -46,12 +47,39 @@ func TestNativeCopiesProperties(t *testing.T) {
 	})
 }
 
+// TestNativeCopiesPropertiesOverOpenWire has Java turn delayed bytes into a text, and copy their properties.
+func TestNativeCopiesPropertiesOverOpenWire(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct {
+		options  []string
+		inherits bool
+	}{
+		"all properties":        {inherits: true},
+		"skipping the broker's": {options: []string{"skip"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := polyglotArtemis().site(t)
+			client, from, to := s.service(t), s.node(t, "from"), s.node(t, "to")
+			delayed := amqpjms.Producer{Destination: from.destination, DeliveryDelay: time.Millisecond}
+			stamp := client.send(t, delayed, &amqpjms.Message{Body: amqpjms.BytesBody([]byte("apples"))})
+
+			_, stop := startPropertyCopier(t, "openwire://"+s.hostPort, from, to, row.options...)
+			copied := client.mailbox(t, to.consumer()).next(t)
+			stop()
+			text, err := copied.Text()
+			assert.Equal(t, row.inherits, err != nil, "reading the text: %v", err)
+			assert.Equal(t, row.inherits, text.Or("") != "converted", "the text is %v", text)
+			assert.Equal(t, row.inherits, stamp.MessageID == must(copied.MessageID()), "the same id")
+			assert.Equal(t, row.inherits, stamp.DeliveryTime == must(copied.DeliveryTime()), "the same delivery time")
+		})
+	}
+}
+
 // startPropertyCopier starts PropertyCopier.java. stop waits until it has closed its connection.
-func startPropertyCopier(t *testing.T, hostPort string, from, to node, options ...string) (copier *peer, stop func()) {
+func startPropertyCopier(t *testing.T, appURL string, from, to node, options ...string) (copier *peer, stop func()) {
 	t.Helper()
-	_, port, err := net.SplitHostPort(hostPort)
-	require.NoError(t, err)
-	cmd := java("PropertyCopier", append([]string{port, from.destination.Name, to.destination.Name}, options...)...)
+	port := must(url.Parse(appURL)).Port()
+	cmd := java("PropertyCopier", append([]string{appURL, from.destination.Name, to.destination.Name}, options...)...)
 	in, err := cmd.StdinPipe()
 	require.NoError(t, err)
 	copier = startPeer(t, "PropertyCopier", cmd)

@@ -174,7 +174,7 @@ public final class JmsApp {
     }
 
     /** Selects the client by the URL's scheme: core for Artemis's, openwire for Classic's, and any other for Qpid JMS. */
-    private static ConnectionFactory factory(String url) {
+    static ConnectionFactory factory(String url) {
         String tcp = url.replaceFirst("^\\w+:", "tcp:");
         if (url.startsWith("core:")) {
             return new org.apache.activemq.artemis.jms.client.ActiveMQConnectionFactory(tcp);
