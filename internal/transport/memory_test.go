@@ -60,7 +60,7 @@ func FuzzPeerValue(f *testing.F) {
 	for place := range places {
 		for _, value := range []string{
 			linkName, "c1 03 02 43 45", "c0 03 02 41 44", "e0 04 02 52 01 02", "e0 02 01 44", "f0 00000005 00000001 41",
-			"e0 04 01 c1 01 00", someError, strings.Repeat("005301", 90) + null,
+			"e0 04 01 c1 01 00", someChar, "e0 02 ff 40", someError, strings.Repeat("005301", 90) + null,
 			"c1 03 78 41 41",                         // a false count
 			"f0 00000080 0000007c 44",                // a false size, with elements of zero width
 			"c1 06 02 005301 45 40",                  // a key that Go cannot hash
