@@ -3,11 +3,14 @@ package clienttest
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/stretchr/testify/require"
 )
 
@@ -56,5 +59,44 @@ func TestStopReturnsTheGroupOfAHandlerThatFailsWithinGrace(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, 1, g.outcomes(""), "the message is settled, not left to the end of its link")
 		require.Equal(t, []string{"a/1"}, g.queued("q"))
+	})
+}
+
+func TestLostPreSettledMessagesAreCounted(t *testing.T) {
+	type row struct {
+		preSettled, browses, stops bool
+		texts                      string
+		lost                       int
+	}
+	withRigs(t, map[string]row{
+		"during a stop":            {preSettled: true, stops: true, texts: "1 2 3 4", lost: 3},
+		"while running":            {preSettled: true, texts: "1 2 3 4", lost: 3},
+		"behind their group":       {preSettled: true, stops: true, texts: "a/1 a/2 a/3", lost: 2},
+		"only the running message": {preSettled: true, stops: true, texts: "1"},
+		"unsettled":                {stops: true, texts: "1 2 3 4"},
+		"browsed":                  {browses: true, texts: "1 2 3 4"},
+	}, func(t *testing.T, g *rig, r row) {
+		g.answer("q", amqptest.Answer{PreSettles: r.preSettled || r.browses})
+		g.dial()
+		g.publish("q", strings.Fields(r.texts)...)
+		ctx, stop := context.WithCancel(g.within(time.Minute))
+		defer stop()
+		from := amqpjms.Consumer{Destination: amqpjms.Queue.Named("q"), PreSettled: r.preSettled, Browse: r.browses}
+		done := inBackground(func() error {
+			return g.Consume(ctx, from, nil, func(context.Context, amqpjms.View) error {
+				time.Sleep(2 * time.Second)
+				return nil
+			})
+		})
+		if r.stops {
+			stop()
+		}
+		time.Sleep(time.Second)
+		g.broker.Detach("q")
+		require.NoError(t, <-done)
+		require.Equal(t, min(r.lost, 1), strings.Count(g.logs.String(), "were lost with their link"))
+		if r.lost > 0 {
+			require.Contains(t, g.logs.String(), fmt.Sprintf(" messages=%d ", r.lost))
+		}
 	})
 }
