@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -208,4 +209,21 @@ func TestClientDropsLateReplyAtArtemis(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The responder does what Broker-J does to a reply from AMQP 0-9-1: it turns the string "ID:<uuid>" into a uuid.
+func TestClientRequestWhoseIDBecomesAUUID(t *testing.T) {
+	on(t, func(t *testing.T, s *site) {
+		c, q := s.service(t), s.node(t, "queue")
+		c.start(t, q.consumer(), amqpjms.ConsumeOptions{}, func(ctx context.Context, v amqpjms.View) error {
+			reply := amqpjms.NewText("42")
+			reply.CorrelationID = must(amqpjms.ParseID(strings.Replace(must(v.MessageID()).String(), "ID:", "ID:AMQP_UUID:", 1)))
+			return c.Reply(ctx, v, reply)
+		})
+		for _, replyTo := range []amqpjms.Destination{{}, s.node(t, "replies").destination} {
+			reply, err := c.Request(patiently(t), q.producer(), &amqpjms.Message{ReplyTo: replyTo})
+			require.NoError(t, err, "reply-to %v", replyTo)
+			require.Equal(t, "42", string(must(reply.Payload())))
+		}
+	}, installedBrokerJ())
 }
