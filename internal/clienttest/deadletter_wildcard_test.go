@@ -26,6 +26,7 @@ func TestClientDeadLetterKeepsDestination(t *testing.T) {
 		"other":            {amqpjms.ActiveMQ(), "topic://é.eu", "", "", "é.eu"},
 		"own":              {amqpjms.ActiveMQ(), "queue://q", "", "", nil},
 		"own, bare":        {amqpjms.ActiveMQ(), "q", "", "", nil},
+		"emoji":            {amqpjms.Artemis(), "q.👍", "", "", "q.👍"},
 		"none":             {amqpjms.Artemis(), "", "amq.topic", "k", nil},
 		"invalid UTF-8":    {amqpjms.Artemis(), "BAD", "", "", nil},
 		"huge":             {amqpjms.Artemis(), strings.Repeat("x", 30_000), "", "", nil},
@@ -88,6 +89,32 @@ func TestClientDeadLetterOmitsDestinationToFit(t *testing.T) {
 		}
 		require.Equal(t, map[string]any{"DeadLetterReason": "EOF", "DeadLetterSource": "q"}, g.stored("dead")[0].ApplicationProperties)
 		require.NotContains(t, g.logs.String(), "cannot move")
+	})
+}
+
+// Classic's jms transformer stores these characters in a form that makes the whole dead letter unreadable.
+func TestClientDeadLetterOmitsDestinationThatClassicWouldBreak(t *testing.T) {
+	withRigs(t, map[string]string{"emoji": "queue://q.👍", "U+0000": "queue://q.\x00"}, func(t *testing.T, g *rig, to string) {
+		g.broker.Product = "ActiveMQ"
+		g.dial()
+		g.broker.Publish("queue://q.>", must((&amqp.Message{Value: "x", Properties: &amqp.MessageProperties{To: &to}}).MarshalBinary()))
+		o := &amqpjms.ConsumeOptions{Limit: 1, Attempts: 1, DeadLetter: amqpjms.Queue.Named("dead")}
+		require.NoError(t, <-g.consume(fromQueue("q.>"), o, failFor("x", io.EOF)))
+		require.Equal(t, map[string]any{"DeadLetterReason": "EOF", "DeadLetterSource": "q.>"}, g.stored("queue://dead")[0].ApplicationProperties)
+	})
+}
+
+func TestSettledGetsTheHandlersErrorForADeadLetterThatBarelyFits(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.answer("dead", amqptest.Answer{MaxMessage: 300})
+		g.dial()
+		to := strings.Repeat("t", 300)
+		g.broker.Publish("q", must((&amqp.Message{Value: "x", Properties: &amqp.MessageProperties{To: &to}}).MarshalBinary()))
+		var r reports
+		o := amqpjms.ConsumeOptions{Limit: 1, Attempts: 1, DeadLetter: amqpjms.Queue.Named("dead"), Settled: r.settled}
+		require.NoError(t, <-g.consumeTx(o, func(context.Context, *amqpjms.Tx, amqpjms.View) error { return io.EOF }))
+		require.Equal(t, []string{"x: EOF"}, r.all())
+		require.Equal(t, []string{"x"}, g.queued("dead"))
 	})
 }
 
