@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/recipes"
 	"github.com/stretchr/testify/assert"
@@ -39,6 +40,43 @@ func TestWildcardRetriesWithoutOptions(t *testing.T) {
 			c.requireEmpty(t, queue)
 		})
 	}
+}
+
+func TestWildcardReplayWithoutOptions(t *testing.T) {
+	t.Parallel()
+	for option, b := range map[string]broker{"?consumer-priority=5": polyglotArtemis(), "?consumer.priority=5": installedActiveMQ()} {
+		t.Run(b.name, func(t *testing.T) {
+			t.Parallel()
+			s := b.site(t)
+			c, plain, whole := s.service(t), s.scopedQueue(t, "orders"), s.scopedQueue(t, "orders"+option)
+			dead, parked := s.scopedQueue(t, "dead.orders").destination, s.scopedQueue(t, "parked.orders").destination
+			for _, listed := range []string{plain.destination.Name, whole.destination.Name} {
+				c.sendTexts(t, plain, listed)
+				require.NoError(t, c.Consume(patiently(t), whole.consumer(), &amqpjms.ConsumeOptions{Limit: 1, DeadLetter: dead}, refuseAll))
+				require.NoError(t, recipes.Replay(patiently(t), c.Client, dead, parked, listed))
+				require.Equal(t, []string{listed}, c.textsIn(t, plain.destination.Name))
+			}
+		})
+	}
+}
+
+func TestWildcardFirstDestinationWithoutToOnRabbitMQ(t *testing.T) {
+	onRabbitMQ(t, func(t *testing.T, s *site) {
+		c, eu := s.service(t), s.scopedTopic(t, "orders.eu").destination
+		retry, dead, next := s.scopedQueue(t, "retry.orders"), s.scopedQueue(t, "dead.orders"), s.scopedQueue(t, "invoices")
+		in := c.start(t, s.subscriberOf(t, "orders.#"), amqpjms.ConsumeOptions{DeadLetter: dead.destination}, refuseAll).attached(t, 1)
+		retries, letters, invoices := c.mailbox(t, retry.consumer()), c.mailbox(t, dead.consumer()), c.mailbox(t, next.consumer())
+		s.transmit(t, eu, amqp.NewMessage([]byte("order")))
+		for _, v := range []amqpjms.View{in.next(t), letters.next(t)} {
+			require.NoError(t, c.Resend(patiently(t), retry.destination, v, &amqpjms.ResendOptions{Properties: []amqpjms.Entry{firstDestination(v)}}))
+			copied := retries.next(t)
+			require.Equal(t, eu.Name, recipes.FirstDestination(copied))
+
+			both := []amqpjms.Entry{{Name: "firstDestination"}, {Name: "DeadLetterOriginalDestination"}}
+			require.NoError(t, c.Resend(patiently(t), next.destination, copied, &amqpjms.ResendOptions{Properties: both}))
+			require.Equal(t, next.destination.Name, recipes.FirstDestination(invoices.next(t)), "in the next service")
+		}
+	})
 }
 
 // A retryRoute leads from orders.eu to a consumer of several names, and from there through a retry queue.

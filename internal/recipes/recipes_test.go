@@ -132,6 +132,53 @@ func TestReplayIgnoresAndRemovesTheOriginalDestination(t *testing.T) {
 	})
 }
 
+func TestReplayDropsAConsumersOptions(t *testing.T) {
+	const plain, whole = "orders", "orders?priority=5"
+	for name, row := range map[string]struct {
+		peer         amqpjms.Peer
+		listed, want string
+	}{
+		"Artemis, plain name":  {amqpjms.Artemis(), plain, plain},
+		"Artemis, whole name":  {amqpjms.Artemis(), whole, plain},
+		"Classic, plain name":  {amqpjms.ActiveMQ(), plain, plain},
+		"Classic, whole name":  {amqpjms.ActiveMQ(), whole, plain},
+		"Classic, other name":  {amqpjms.ActiveMQ(), "sales", "parked"},
+		"Broker-J, plain name": {amqpjms.BrokerJ(), plain, "parked"}, // which has no options, so these are two queues
+		"Broker-J, whole name": {amqpjms.BrokerJ(), whole, whole},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newSiteOf(t, row.peer)
+				s.send(t, "dead", "apples", 0, amqpjms.Entry{Name: "DeadLetterSource", Value: whole})
+				require.NoError(t, Replay(t.Context(), s.Client, queue("dead"), queue("parked"), row.listed))
+				require.Equal(t, []string{"apples"}, s.texts(t, row.want))
+				if row.want == "parked" {
+					assert.Equal(t, whole, origin(s.broker.Messages(queue("parked"))[0]))
+				}
+			})
+		})
+	}
+}
+
+func TestFirstDestinationFallsBackOnTheRoutingKey(t *testing.T) {
+	to, routed := "/exchanges/amq.topic/orders.us", amqp.Annotations{"x-routing-key": "orders.eu"}
+	for want, m := range map[string]amqp.Message{
+		"orders.eu": {Annotations: routed},
+		"orders.us": {Annotations: routed, Properties: &amqp.MessageProperties{To: &to}},
+		"earlier":   {Annotations: routed, ApplicationProperties: map[string]any{"firstDestination": "earlier"}},
+		"bound":     {Value: "apples"},
+	} {
+		t.Run(want, func(t *testing.T) {
+			encoded, err := m.MarshalBinary()
+			require.NoError(t, err)
+			var raw amqpjms.RawMessage
+			require.NoError(t, raw.Parse(encoded))
+			v := amqpjms.Consumer{Peer: amqpjms.RabbitMQ(), Destination: queue("bound")}.ViewRaw(&raw, time.Now())
+			assert.Equal(t, want, FirstDestination(v))
+		})
+	}
+}
+
 func TestBridgeAsksOnceDespiteAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := newSite(t), newSite(t)
