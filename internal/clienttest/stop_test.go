@@ -96,7 +96,7 @@ func TestLostPreSettledMessagesAreCounted(t *testing.T) {
 		require.NoError(t, <-done)
 		require.Equal(t, min(r.lost, 1), strings.Count(g.logs.String(), "were lost with their link"))
 		if r.lost > 0 {
-			require.Contains(t, g.logs.String(), fmt.Sprintf(" messages=%d ", r.lost))
+			require.Contains(t, g.logs.String(), fmt.Sprintf(" messages=%d interrupted=1 ", r.lost))
 		}
 	})
 }
