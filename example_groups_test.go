@@ -215,7 +215,7 @@ func ExampleClient_Consume_keyFromJSON() {
 			return amqpjms.GroupKey{}, err
 		}
 		var order struct{ Customer any } // a string or a number
-		if err := json.Unmarshal(body, &order); err != nil {
+		if err := json.Unmarshal(body, &order); err != nil || order.Customer == "" {
 			return amqpjms.GroupKey{}, err
 		}
 		return amqpjms.GroupKeyFrom(order.Customer) // no group if it is missing

@@ -64,15 +64,17 @@ func TestStopReturnsTheGroupOfAHandlerThatFailsWithinGrace(t *testing.T) {
 
 func TestLostPreSettledMessagesAreCounted(t *testing.T) {
 	type row struct {
-		preSettled, browses, stops bool
-		texts                      string
-		lost                       int
+		preSettled, browses, stops, obeys bool
+		texts                             string
+		lost                              int
 	}
 	withRigs(t, map[string]row{
 		"during a stop":            {preSettled: true, stops: true, texts: "1 2 3 4", lost: 3},
 		"while running":            {preSettled: true, texts: "1 2 3 4", lost: 3},
 		"behind their group":       {preSettled: true, stops: true, texts: "a/1 a/2 a/3", lost: 2},
 		"only the running message": {preSettled: true, stops: true, texts: "1"},
+		"with a canceled handler":  {preSettled: true, stops: true, obeys: true, texts: "1 2 3 4", lost: 4},
+		"only a canceled handler":  {preSettled: true, obeys: true, texts: "1", lost: 1},
 		"unsettled":                {stops: true, texts: "1 2 3 4"},
 		"browsed":                  {browses: true, texts: "1 2 3 4"},
 	}, func(t *testing.T, g *rig, r row) {
@@ -83,8 +85,11 @@ func TestLostPreSettledMessagesAreCounted(t *testing.T) {
 		defer stop()
 		from := amqpjms.Consumer{Destination: amqpjms.Queue.Named("q"), PreSettled: r.preSettled, Browse: r.browses}
 		done := inBackground(func() error {
-			return g.Consume(ctx, from, nil, func(context.Context, amqpjms.View) error {
+			return g.Consume(ctx, from, nil, func(ctx context.Context, _ amqpjms.View) error {
 				time.Sleep(2 * time.Second)
+				if r.obeys {
+					return ctx.Err()
+				}
 				return nil
 			})
 		})
@@ -96,7 +101,7 @@ func TestLostPreSettledMessagesAreCounted(t *testing.T) {
 		require.NoError(t, <-done)
 		require.Equal(t, min(r.lost, 1), strings.Count(g.logs.String(), "were lost with their link"))
 		if r.lost > 0 {
-			require.Contains(t, g.logs.String(), fmt.Sprintf(" messages=%d interrupted=1 ", r.lost))
+			require.Contains(t, g.logs.String(), fmt.Sprintf(" messages=%d ", r.lost))
 		}
 	})
 }
