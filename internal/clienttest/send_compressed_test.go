@@ -1,8 +1,11 @@
 package clienttest
 
 import (
+	"bytes"
+	"compress/gzip"
 	"context"
 	"io"
+	"strings"
 	"testing"
 
 	"github.com/Azure/go-amqp"
@@ -42,5 +45,42 @@ func TestOnlySendMarksCompressedTextAsBytes(t *testing.T) {
 			require.Equal(t, m.Data, got[0].Data, queue)
 			require.Equal(t, &encoding, got[0].Properties.ContentEncoding, queue)
 		}
+	})
+}
+
+func TestCompressedDataMarkedAsTextWarns(t *testing.T) {
+	const text = `{"customer":"Zoë"}`
+	var packed bytes.Buffer
+	w := gzip.NewWriter(&packed)
+	must(io.WriteString(w, text))
+	require.NoError(t, w.Close())
+	asData := must(amqpjms.TextDataBody(text))
+	_, parts, err := viewAsReceived(&amqp.Message{Annotations: amqp.Annotations{amqpjms.AnnotationMessageKind: int8(amqpjms.TextMessage)}, Data: asData.Data}).Parts()
+	require.NoError(t, err)
+
+	type row struct {
+		body     amqpjms.Body
+		encoding string
+		data     []byte
+		warnings int // in two calls
+	}
+	withRigs(t, map[string]row{
+		"TextDataBody":              {asData, "gzip", packed.Bytes(), 1},
+		"Parts of a text":           {parts.Body, "gzip", packed.Bytes(), 1},
+		"another compression":       {asData, "ZSTD", []byte{0x28, 0xb5, 0x2f, 0xfd}, 1},
+		"inflated text":             {asData, "gzip", []byte(text), 0},
+		"Spring's content-encoding": {asData, "UTF-8", []byte(text), 0},
+		"a charset as the encoding": {asData, "ISO-8859-1", []byte("Zo\xeb"), 0},
+		"BytesBody":                 {amqpjms.BytesBody(nil), "gzip", packed.Bytes(), 0},
+		"no kind, so sent as bytes": {amqpjms.Body{ContentType: "application/json"}, "gzip", packed.Bytes(), 0},
+	}, func(t *testing.T, g *rig, r row) {
+		g.dial()
+		m := &amqpjms.Message{Body: r.body}
+		m.Body.ContentEncoding, m.Body.Data = r.encoding, [][]byte{r.data}
+		must(g.Send(t.Context(), toQueue("q"), m))
+		must(g.Send(t.Context(), toQueue("q"), m))
+		require.Equal(t, r.warnings, strings.Count(g.logs.String(), "level=WARN"))
+		require.Equal(t, r.warnings, strings.Count(g.logs.String(), "compressed data is marked as text"))
+		require.Equal(t, m.Body.Data, g.stored("q")[1].Data)
 	})
 }

@@ -12,23 +12,52 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestClientSendsCompressedTextAsBytes(t *testing.T) {
+func gzipped(text string) []byte {
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
-	must(w.Write([]byte(`{"customer":7}`)))
-	require.NoError(t, w.Close())
+	must(w.Write([]byte(text)))
+	return must(&packed, w.Close()).Bytes()
+}
+
+func TestClientSendsCompressedTextAsBytes(t *testing.T) {
+	packed := gzipped(`{"customer":7}`)
 	on(t, func(t *testing.T, s *site) {
 		c, q, app := s.service(t), s.node(t, "queue"), startApp(t, s.url())
-		m := &amqpjms.Message{Body: amqpjms.Body{ContentEncoding: "gzip", Data: [][]byte{packed.Bytes()}}}
+		m := &amqpjms.Message{Body: amqpjms.Body{ContentEncoding: "gzip", Data: [][]byte{packed}}}
 		for _, contentType := range []string{"text/xml; charset=utf-16", "application/json"} {
 			m.Body.ContentType = contentType
 			c.send(t, q.producer(), m)
-			require.Equal(t, "bytes "+hex.EncodeToString(packed.Bytes()), app.receive(t, q.jms).Body.String(), contentType)
+			require.Equal(t, "bytes "+hex.EncodeToString(packed), app.receive(t, q.jms).Body.String(), contentType)
 		}
 		toGo := s.node(t, "go")
 		c.send(t, toGo.producer(), m)
 		got, err := c.mailbox(t, toGo.consumer()).next(t).Payload()
 		require.NoError(t, err)
-		require.Equal(t, packed.Bytes(), got)
+		require.Equal(t, packed, got)
+	}, installed()...)
+}
+
+// The warning is due exactly if Qpid JMS cannot read the message.
+func TestClientWarnsOfCompressedDataMarkedAsText(t *testing.T) {
+	const text, warning = `{"customer":7}`, "compressed data is marked as text"
+	on(t, func(t *testing.T, s *site) {
+		c, q, app := s.service(t), s.node(t, "queue"), startApp(t, s.url())
+		inflated := &amqpjms.Message{Body: must(amqpjms.TextDataBody(text))}
+		inflated.Body.ContentEncoding = "gzip"
+		c.send(t, q.producer(), inflated)
+		require.Equal(t, jms(text).String(), app.receive(t, q.jms).Body.String())
+
+		advised := &amqpjms.Message{Body: amqpjms.BytesBody(gzipped(text))}
+		advised.Body.ContentEncoding = "gzip"
+		c.send(t, q.producer(), advised)
+		require.Equal(t, jms(gzipped(text)).String(), app.receive(t, q.jms).Body.String())
+		require.False(t, c.log.contains(warning))
+
+		compressed := *inflated
+		compressed.Body.Data = [][]byte{gzipped(text)}
+		c.send(t, q.producer(), &compressed)
+		require.True(t, c.log.contains(warning))
+		c.sendTexts(t, q, "the next one")
+		require.Equal(t, jms("the next one").String(), app.receive(t, q.jms).Body.String())
 	}, installed()...)
 }
