@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -143,6 +144,28 @@ func TestWindowStartsSlowlyFromThirdDelivery(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		require.Equal(t, 4, g.consumer().Held)
+	})
+}
+
+// Qpid JMS writes this count if a sender sets JMSXDeliveryCount to 0.
+func TestDeliveryCountOfMinusOneIsAFirstDelivery(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		const handlers = 8
+		g.dial()
+		for range handlers {
+			g.broker.Publish("q", must((&amqp.Message{Header: &amqp.MessageHeader{DeliveryCount: math.MaxUint32}, Value: "a"}).MarshalBinary()))
+		}
+		start := time.Now()
+		o := &amqpjms.ConsumeOptions{Handlers: handlers, Limit: handlers, DeadLetter: amqpjms.Queue.Named("dead")}
+		require.NoError(t, <-g.consume(fromQueue("q"), o, func(_ context.Context, v amqpjms.View) error {
+			if n := v.DeliveryCount(); n > 5 { // the check of docs/operations.md
+				return amqpjms.Permanent(fmt.Errorf("delivered %d times", n))
+			}
+			time.Sleep(time.Second)
+			return nil
+		}))
+		require.Empty(t, g.stored("dead"))
+		require.Less(t, time.Since(start), 2*time.Second, "the handlers run side by side")
 	})
 }
 
