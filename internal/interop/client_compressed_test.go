@@ -57,7 +57,7 @@ func TestClientWarnsOfCompressedDataMarkedAsText(t *testing.T) {
 		compressed.Body.Data = [][]byte{gzipped(text)}
 		c.send(t, q.producer(), &compressed)
 		require.True(t, c.log.contains(warning))
-		c.sendTexts(t, q, "the next one")
-		require.Equal(t, jms("the next one").String(), app.receive(t, q.jms).Body.String())
+		_, err := app.do(t, command{Op: "receive", Destination: &q.jms})
+		require.ErrorContains(t, err, "Cannot decode String in UTF-8")
 	}, installed()...)
 }
