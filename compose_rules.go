@@ -161,35 +161,6 @@ func (s Stamp) ApplicationProperties() iter.Seq2[string, any] {
 	}
 }
 
-// ready makes the checks of every send, on the stamp and on the body that goes with it. It sets the
-// address in a stamp that [Producer.Stamp] did not make.
-func (s *Stamp) ready(b *Body) (err error) {
-	s.Peer.Delay = s.delayForm()
-	if s.DeliveryDelay > 0 {
-		if err := s.Peer.Delay.unfit(s.Timestamp != 0, "Stamp.Peer", "Stamp.Timestamp"); err != nil {
-			return &ValueError{What: "delivery delay", Value: milliseconds(s.DeliveryDelay), Err: err}
-		}
-	}
-	if s.Address == "" {
-		s.Address, err = s.Peer.Address(s.Destination)
-	} else {
-		err = checkString("to", s.Address)
-	}
-	if err == nil && s.UserID != "" {
-		err = checkString("user id", s.UserID)
-	}
-	if err == nil && b.ContentType != "" {
-		err = checkSymbol("content-type", b.ContentType)
-	}
-	if err == nil && b.ContentEncoding != "" {
-		err = checkSymbol("content-encoding", b.ContentEncoding)
-	}
-	if err == nil {
-		err = b.checkUnmixed()
-	}
-	return err
-}
-
 // checkUnmixed returns an error if the body has sections of several kinds [amqp 3.2].
 func (b *Body) checkUnmixed() error {
 	if b.form() == formMixed {
