@@ -1,12 +1,9 @@
 package amqpjms
 
 import (
-	"cmp"
-	"fmt"
 	"iter"
 	"time"
 
-	"github.com/amqpjms/amqpjms/internal/charset"
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
@@ -102,29 +99,6 @@ func (k DestinationKind) entry(name string) numberEntry {
 	return numberEntry{name, wire.Byte, int64(k.Annotation())}
 }
 
-// entries returns the annotation or the property that requests a delivery time, after a delay.
-func (f DelayForm) entries(at, delay int64) (annotation, property numberEntry) {
-	if !f.written() {
-		return annotation, property
-	}
-	e := numberEntry{delayForms[f].name, wire.Long, f.milliseconds(at, delay)}
-	if delayForms[f].timestamp {
-		e.typ = wire.Timestamp
-	}
-	if delayForms[f].property {
-		return annotation, e
-	}
-	return e, property
-}
-
-// delayEntries returns the annotation or the property for the delay of the stamp, if it has one.
-func (s *Stamp) delayEntries() (annotation, property numberEntry) {
-	if s.DeliveryDelay <= 0 {
-		return annotation, property
-	}
-	return s.delayForm().entries(s.DeliveryTime, s.DeliveryDelay)
-}
-
 // annotations returns the message annotations that the stamp sets.
 func (s *Stamp) annotations() (destination, delay numberEntry) {
 	delay, _ = s.delayEntries()
@@ -159,66 +133,4 @@ func (s Stamp) ApplicationProperties() iter.Seq2[string, any] {
 			yield(propertyScheduledDelay, delay.value())
 		}
 	}
-}
-
-// checkUnmixed returns an error if the body has sections of several kinds [amqp 3.2].
-func (b *Body) checkUnmixed() error {
-	if b.form() == formMixed {
-		return b.wrong("want one of Data, Sequences and Value")
-	}
-	return nil
-}
-
-// checkScheduled returns an error if the application's AMQ_SCHEDULED_DELAY conflicts with a delay
-// in another form.
-func (s *Stamp) checkScheduled() error {
-	if s.DeliveryDelay > 0 && s.Peer.Delay != DelayProperty {
-		return &ValueError{What: "property", Value: quote(propertyScheduledDelay), Err: errDelayConflict(s.Peer.Delay)}
-	}
-	return nil
-}
-
-// errDelayConflict returns the reason to refuse an AMQ_SCHEDULED_DELAY beside a delay in another form.
-func errDelayConflict(form DelayForm) error {
-	return fmt.Errorf("conflicts with the delay in %v", form)
-}
-
-// delayAnnotations returns all delay annotations: this one, and the others with nil, which removes
-// them.
-func delayAnnotations(delay numberEntry) (entries [len(delayOrder) - 1]Entry) {
-	for i := range entries { // the property is last in delayOrder
-		entries[i].Name = delayForms[delayOrder[i]].name
-		if entries[i].Name == delay.name {
-			entries[i].Value = delay.value()
-		}
-	}
-	return entries
-}
-
-// labelAsData returns the text of a TextMessage with an amqp-value, and gives b the kind and
-// content-type that it needs as data. A content-type and content-encoding stay unless they would make
-// the data read as something other than UTF-8. Invalid text is left for the send to refuse.
-func (b *Body) labelAsData() (text string, ok bool) {
-	text, ok = textFrom(b.Value)
-	if !ok || b.form() != formValue || b.Kind() != TextMessage || !isText(text) {
-		return "", false
-	}
-	if cs, _, err := b.charset(); err != nil || cs != charset.UTF8 {
-		b.ContentType, b.ContentEncoding = "", ""
-	}
-	b.Annotation, b.ContentType = int8(TextMessage), cmp.Or(b.ContentType, contentText)
-	return text, true
-}
-
-// textToData moves the text of a TextMessage to a data section, if the peer needs that.
-func (b *Body) textToData(p *Peer) {
-	if !p.TextAsData {
-		return
-	}
-	held := b.Value
-	b.Value = asWritten(held)
-	if text, ok := b.labelAsData(); ok {
-		b.Data, held = [][]byte{[]byte(text)}, nil
-	}
-	b.Value = held // any other body keeps its pointer
 }
