@@ -13,6 +13,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/golden"
+	"github.com/amqpjms/amqpjms/internal/testlog"
 	"github.com/stretchr/testify/require"
 )
 
@@ -185,3 +186,5 @@ func wantBroken(t testing.TB, err error, length int) {
 	require.True(t, 0 <= e.Offset && e.Offset <= length, "%v of %d bytes", err, length)
 	require.NotEmpty(t, e.In)
 }
+
+func TestMain(m *testing.M) { testlog.Run(m) }
