@@ -285,8 +285,8 @@ func (c Consumer) UnsubscribeLink() (Link, error) {
 // its attach. If the peer's form of delay is unset, the link asks for DELAYED_DELIVERY; a peer that
 // offers it supports [DelayAbsolute].
 //
-// Set the producer's Peer first, because without its prefixes ActiveMQ Classic takes a topic's name for
-// a queue's, and silently puts the messages there.
+// Set the producer's Peer first. Otherwise ActiveMQ Classic silently puts a topic's messages in a
+// queue of the same name.
 //
 // The error, a *[ValueError], is for a destination without an address at the peer, and for
 // temporary destinations and delays that the peer does not support ([ErrUnsupported]).
