@@ -8,6 +8,116 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// Outgoing sets the kind as a byte, and adds a missing section unless the peer rejects it.
+func TestBodyToSend(t *testing.T) {
+	null, sb := amqp.Null{}, ServiceBus()
+	const latin1, plain = "text/plain; charset=ISO-8859-1", "text/plain"
+	empty, data := [][]byte{{}}, [][]byte{{1}}
+	for _, row := range []struct {
+		rule    string
+		p       Peer
+		b, want Body
+	}{
+		{"no section, no kind", Peer{}, Body{}, Body{Annotation: int8(3), Data: empty}},
+		{"no section, content-type", Peer{}, Body{ContentType: plain}, Body{Annotation: int8(5), ContentType: plain, Value: null}},
+		{"no section, binary content-type", Peer{}, Body{ContentType: "application/octet-stream"}, Body{Annotation: int8(3), ContentType: "application/octet-stream", Data: empty}},
+		{"BytesMessage without section", Peer{}, Body{Annotation: int8(3)}, Body{Annotation: int8(3), Data: empty}},
+		{"BytesMessage without section", Peer{}, Body{Annotation: uint64(3), ContentType: "image/png"}, Body{Annotation: int8(3), ContentType: "image/png", Data: empty}},
+		{"BytesMessage with null", Peer{}, Body{Annotation: int8(3), Value: null}, Body{Annotation: int8(3), Value: null}},
+		{"no section", Peer{}, Body{Annotation: int8(2)}, Body{Annotation: int8(2), Value: null}},
+		{"empty slices", Peer{}, Body{Annotation: int8(4), Data: [][]byte{}, Sequences: [][]any{}},
+			Body{Annotation: int8(4), Data: [][]byte{}, Sequences: [][]any{}, Value: null}},
+		{"a null", Peer{}, Body{Value: null}, Body{Annotation: int8(5), Value: null}},
+		{"kind of another type", Peer{}, Body{Annotation: uint8(1), Value: "a"}, Body{Annotation: int8(1), Value: "a"}},
+		{"kind of another type", Peer{}, Body{Annotation: uint64(0), Value: null}, Body{Annotation: int8(0), Value: null}},
+		{"invalid kind", Peer{}, Body{Annotation: int8(9), Value: "a"}, Body{Annotation: int8(5), Value: "a"}},
+		{"invalid kind", Peer{}, Body{Annotation: "text", Data: empty}, Body{Annotation: int8(3), Data: empty}},
+		{"a sequence", Peer{}, Body{Sequences: [][]any{{}}}, Body{Annotation: int8(1), Sequences: [][]any{{}}}},
+		{"body contradicts kind", Peer{}, Body{Annotation: int8(5), Value: map[string]any{}}, Body{Annotation: int8(5), Value: map[string]any{}}},
+		{"content-encoding", Peer{}, Body{ContentEncoding: "gzip", Data: data}, Body{Annotation: int8(3), ContentEncoding: "gzip", Data: data}},
+
+		// With a kind, JMS clients read text in data as UTF-8, whatever its charset.
+		{"text in UTF-8", Peer{}, Body{ContentType: "text/plain; charset=utf8", Data: data}, Body{Annotation: int8(5), ContentType: "text/plain; charset=utf8", Data: data}},
+		{"text in US-ASCII", Peer{}, Body{ContentType: "text/plain; charset=ascii", Data: data}, Body{Annotation: int8(5), ContentType: "text/plain; charset=ascii", Data: data}},
+		{"text without charset", Peer{}, Body{ContentType: plain, Data: data}, Body{Annotation: int8(5), ContentType: plain, Data: data}},
+		{"text in ISO-8859-1", Peer{}, Body{ContentType: latin1, Data: data}, Body{ContentType: latin1, Data: data}},
+		{"text in ISO-8859-1", Peer{}, Body{Annotation: int8(5), ContentType: latin1, Data: data}, Body{ContentType: latin1, Data: data}},
+		{"text in an unknown charset", Peer{}, Body{ContentType: "text/plain; charset=koi8-r", Data: data}, Body{ContentType: "text/plain; charset=koi8-r", Data: data}},
+		{"charset as content-encoding", Peer{}, Body{ContentType: plain, ContentEncoding: "l1", Data: data}, Body{ContentType: plain, ContentEncoding: "l1", Data: data}},
+		{"compressed text", Peer{}, Body{ContentType: plain, ContentEncoding: "gzip", Data: data}, Body{Annotation: int8(5), ContentType: plain, ContentEncoding: "gzip", Data: data}},
+		{"text without content-type", Peer{}, Body{Annotation: int8(5), ContentType: "image/x; charset=l1", Data: data},
+			Body{Annotation: int8(5), ContentType: "image/x; charset=l1", Data: data}},
+		{"text as an amqp-value", Peer{}, Body{ContentType: latin1, Value: "a"}, Body{Annotation: int8(5), ContentType: latin1, Value: "a"}},
+		{"object with a charset", Peer{}, Body{Annotation: int8(1), ContentType: latin1, Data: data}, Body{Annotation: int8(1), ContentType: latin1, Data: data}},
+
+		// An amqp-value null ends receivers of Service Bus.
+		{"null text", sb, NullTextBody(), Body{Annotation: int8(5)}},
+		{"a plain Message", sb, PlainBody(), Body{Annotation: int8(0)}},
+		{"no section", sb, Body{Annotation: int8(0)}, Body{Annotation: int8(0)}},
+		{"null map", sb, Body{Annotation: int8(2), Value: null}, Body{Annotation: int8(2)}},
+		{"null object", sb, Body{Annotation: int8(1), Value: null}, Body{Annotation: int8(1)}},
+		{"no bytes", sb, Body{Annotation: int8(3), Value: null}, Body{Annotation: int8(3), Data: empty}},
+		{"no bytes", sb, Body{}, Body{Annotation: int8(3), Data: empty}},
+		{"a text", sb, Body{Value: "a"}, Body{Annotation: int8(5), ContentType: "text/plain; charset=utf-8", Data: [][]byte{[]byte("a")}}},
+		{"other peer", RabbitMQ(), PlainBody(), Body{Annotation: int8(0), Value: null}},
+	} {
+		was := row.b
+		require.Equal(t, row.want, row.b.Outgoing(row.p), "%s: %+v.Outgoing()", row.rule, row.b)
+		require.Equal(t, was, row.b)
+		if row.want.Annotation != nil || row.want.Kind() == TextMessage {
+			require.Equal(t, row.want, row.want.Outgoing(row.p), "%s: Outgoing is idempotent", row.rule)
+		}
+		require.Equal(t, row.b.Kind(), row.want.Kind(), "%s: the kind is unchanged", row.rule)
+
+		// Setting the body, and stamping a message with it, have the same result.
+		var written amqp.Message
+		Editor{Peer: row.p}.SetBody(&written, row.b)
+		made := func() *amqp.Message {
+			m := &amqp.Message{Data: row.b.Data, Sequence: row.b.Sequences, Value: row.b.Value,
+				Properties: &amqp.MessageProperties{ContentType: nonEmpty(row.b.ContentType), ContentEncoding: nonEmpty(row.b.ContentEncoding)}}
+			if row.b.Annotation != nil {
+				m.Annotations = amqp.Annotations{"x-opt-jms-msg-type": row.b.Annotation}
+			}
+			return m
+		}
+		stamped := made()
+		s, err := Producer{Peer: row.p}.Prepare(stamped, sentAt())
+		require.NoError(t, err)
+		require.Equal(t, row.p, s.Peer)
+		for _, m := range []*amqp.Message{&written, stamped} {
+			require.Equal(t, row.want.Annotation, m.Annotations["x-opt-jms-msg-type"], row.rule)
+			require.Equal(t, row.want.Value, m.Value, row.rule)
+			require.Equal(t, row.want.Data, m.Data, row.rule)
+			require.Equal(t, row.want.Sequences, m.Sequence, row.rule)
+		}
+
+		// Forwarding keeps the kind, wherever the message tells it.
+		received := made()
+		forwarded := must(Forwarder{To: row.p}.Forward(received, sentAt()))
+		require.Equal(t, received.Annotations, forwarded.Annotations, row.rule)
+		if row.b.form() != formNone || row.b.Annotation != nil || row.b.ContentType != "" {
+			require.Equal(t, row.b.Kind(), bodyOf(forwarded).Kind(), row.rule)
+			if _, isText := row.b.Value.(string); !isText { // which a Forwarder does not move to data
+				require.Equal(t, row.want.Value, forwarded.Value, row.rule)
+				require.Equal(t, row.want.Data, forwarded.Data, row.rule)
+			}
+		}
+	}
+
+	// A body written for a peer does not change when sent to it.
+	for _, write := range []func(Editor, *amqp.Message){Editor.SetNullText, Editor.SetPlain} {
+		m := &amqp.Message{Value: "x"}
+		write(Editor{Peer: sb}, m)
+		_, err := Producer{Peer: sb}.Prepare(m, sentAt())
+		require.NoError(t, err)
+		b, err := m.MarshalBinary()
+		require.NoError(t, err)
+		var raw RawMessage
+		require.NoError(t, raw.Parse(b))
+		require.Empty(t, raw.Body)
+	}
+}
+
 const gzipStart = "\x1f\x8b\x08"
 
 func dataWithEncoding(contentType, encoding string, sections ...string) Body {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/amqpjms/amqpjms/internal/bench"
 	"github.com/stretchr/testify/require"
 )
 
@@ -236,4 +237,18 @@ func TestStampFarTimes(t *testing.T) {
 	s, err := Producer{}.Stamp(time.UnixMilli(math.MaxInt64), ID{})
 	require.NoError(t, err)
 	require.Equal(t, int64(math.MaxInt64), s.Timestamp)
+}
+
+func TestStampAllocs(t *testing.T) {
+	m, _ := bench.TypicalMessage(t, 256)
+	p := Producer{Peer: Artemis(), Destination: Destination{Kind: Queue, Name: "orders"}, Priority: Some[uint8](7), TimeToLive: time.Hour, DeliveryDelay: time.Second}
+	now, id := sentAt(), NewID()
+	s, err := p.Stamp(now, id)
+	require.NoError(t, err)
+	allocs(t, 0, "Stamp, an address without prefix", func() { _, _ = p.Stamp(now, id) })
+	with := p
+	with.Peer = ActiveMQ()
+	allocs(t, 1, "Stamp, an address", func() { _, _ = with.Stamp(now, id) })
+	// Header, properties, four of their values, delivery time, and annotations.
+	allocs(t, 10, "Apply", func() { _ = s.Apply(m) })
 }

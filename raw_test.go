@@ -12,6 +12,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/bench"
+	"github.com/amqpjms/amqpjms/internal/golden"
 	"github.com/amqpjms/amqpjms/internal/wire"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -538,4 +539,36 @@ func TestRawValueOfAnotherTypeAllocatesNothing(t *testing.T) {
 	for _, v := range []any{nil, true, "text", amqp.Symbol("s"), 1.5, []any{}} {
 		allocs(t, 0, "DestinationKindFrom", func() { _ = DestinationKindFrom(v, nil) })
 	}
+}
+
+// Names are those of the specification, which the fixtures use.
+func TestNames(t *testing.T) {
+	for i, name := range golden.SectionNames() {
+		kind := SectionHeader + SectionKind(i)
+		require.Equal(t, name, kind.String())
+		suffix := ":map"
+		switch kind {
+		case SectionHeader, SectionProperties, SectionAMQPSequence:
+			suffix = ":list"
+		case SectionData:
+			suffix = ":binary"
+		case SectionAMQPValue:
+			suffix = ":*"
+		}
+		require.Equal(t, kind, sectionNamed([]byte("amqp:"+name+suffix)))
+	}
+	require.Equal(t, "SectionKind(121)", SectionKind(0x79).String())
+	require.Zero(t, sectionNamed([]byte("amqp:header:map")))
+
+	fields := 0
+	for _, k := range golden.EncoderKeys() {
+		if name, ok := strings.CutPrefix(k.Name, "properties."); ok {
+			require.Equal(t, name, PropertiesField(fields).String())
+			fields++
+		}
+	}
+	require.Equal(t, propertiesFields, fields)
+	require.Equal(t, "PropertiesField(13)", PropertiesField(13).String())
+
+	require.Equal(t, `"`+strings.Repeat("a", 64)+`"`, quote(strings.Repeat("a", 64))) // longest string shown whole
 }
