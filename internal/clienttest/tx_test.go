@@ -425,6 +425,37 @@ func TestTransactDoesNotWaitForTheSessionOfAConsumer(t *testing.T) {
 	})
 }
 
+// A blocked transaction has the sessions that the second one claims.
+func TestTransactStopsWaitingForSessions(t *testing.T) {
+	wait := func(g *rig, limit time.Duration) <-chan error {
+		g.broker.Sessions = 3
+		g.answer("bad", amqptest.Answer{Blocked: true})
+		g.dial()
+		inBackground(func() error { return g.transact(sending("x", "bad")) })
+		return inBackground(func() error { return g.Transact(g.within(limit), sending("x", "a", "b")) })
+	}
+	t.Run("its context ends", func(t *testing.T) {
+		withTxRig(t, func(t *testing.T, g *rig) {
+			err := <-wait(g, time.Second)
+			requireFate(t, err, amqpjms.ErrNotSent)
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			require.NoError(t, g.transact(sending("y", "a", "b")), "the failed claim keeps no session")
+			require.Equal(t, []string{"y"}, g.queued("a"))
+		})
+	})
+	t.Run("its connection drops", func(t *testing.T) {
+		withTxRig(t, func(t *testing.T, g *rig) {
+			result := wait(g, time.Hour)
+			g.broker.Cut()
+			err := <-result
+			requireFate(t, err, amqpjms.ErrNotSent)
+			require.NotErrorIs(t, err, context.Canceled, "the caller has not canceled")
+			require.NoError(t, g.transact(sending("y", "a", "b")))
+			require.Equal(t, []string{"y"}, g.queued("a"))
+		})
+	})
+}
+
 func TestTransactFailsIfAConsumerHasOneOfTwoSessions(t *testing.T) {
 	withTxRig(t, func(t *testing.T, g *rig) {
 		g.broker.Sessions = 2
