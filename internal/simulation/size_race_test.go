@@ -2,5 +2,5 @@
 
 package simulation
 
-// quickSeeds is the number of seeds in make race.
-const quickSeeds = 40
+// fullSeeds is the number of seeds in make race.
+const fullSeeds = 40
