@@ -147,6 +147,18 @@ func TestSendReportsLossBeforeOutcome(t *testing.T) {
 	})
 }
 
+func TestSendStopsWaitingForOutcome(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &amqptest.Broker{NeverSettles: true}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		err := Send(ctx, senderOf(t, b, false), &amqp.Message{Value: "a"})
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.ErrorIs(t, err, ErrOutcomeUnknown)
+		require.Len(t, b.Messages("q"), 1)
+	})
+}
+
 func TestSendCopiesEveryPart(t *testing.T) {
 	build := func() *amqp.Message {
 		to := "q"

@@ -193,6 +193,29 @@ func TestTransactFindsABlockedQueueIfASecondTransactionIsRefused(t *testing.T) {
 	})
 }
 
+// The queue takes the message while the second transaction is unanswered, and the commit must wait for that answer.
+func TestTransactEndsWhileASecondTransactionIsUnanswered(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		declares := 0
+		g.broker.Outcome = func(to string, m []byte) []byte {
+			if to == amqptest.Coordinator && protocol.ParseControl(m).Declare {
+				declares++
+				if declares == 2 {
+					return amqptest.NoAnswer()
+				}
+			}
+			return amqptest.Accepted()
+		}
+		g.answer("a", amqptest.Answer{Blocked: true})
+		g.dial()
+		time.AfterFunc(time.Second, func() { g.broker.Unblock("a") })
+		err := g.Transact(g.within(3*time.Second), sending("x", "a"))
+		requireFate(t, err, amqpjms.ErrNotSent)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.Empty(t, g.queued("a"))
+	})
+}
+
 func TestTransactReportsTheFateOfItsCommit(t *testing.T) {
 	type row struct {
 		outcome []byte
