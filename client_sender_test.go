@@ -6,8 +6,11 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/amqpjms/amqpjms/internal/throttle"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -46,4 +49,21 @@ func TestClientRenewsWornSender(t *testing.T) {
 			require.LessOrEqual(t, len(transfers), 1)
 		})
 	}
+}
+
+// The first claim is never freed, so only the loss of the connection can end the second.
+func TestClaimForTransactionEndsWithItsConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker := &amqptest.Broker{Sessions: 3}
+		c, err := Dial(t.Context(), "amqp://127.0.0.1", &ClientOptions{DialContext: func(context.Context, string, string) (net.Conn, error) { return broker.Dial(), nil }})
+		require.NoError(t, err)
+		defer c.Close(t.Context())
+		k := c.last()
+		_, err = k.claim(t.Context(), throttle.Transaction, 3)
+		require.NoError(t, err)
+		time.AfterFunc(time.Second, broker.Cut)
+		_, err = k.claimLane(t.Context(), throttle.Transaction, 1)
+		require.ErrorAs(t, err, new(*amqp.ConnError))
+		require.NotErrorIs(t, err, context.Canceled, "the caller has not canceled")
+	})
 }

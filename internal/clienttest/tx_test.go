@@ -209,10 +209,11 @@ func TestTransactEndsWhileASecondTransactionIsUnanswered(t *testing.T) {
 		g.answer("a", amqptest.Answer{Blocked: true})
 		g.dial()
 		time.AfterFunc(time.Second, func() { g.broker.Unblock("a") })
-		err := g.Transact(g.within(3*time.Second), sending("x", "a"))
+		err := g.Transact(g.within(3*time.Second), sending("apples", "a"))
 		requireFate(t, err, amqpjms.ErrNotSent)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		require.Empty(t, g.queued("a"))
+		require.Equal(t, 1, g.frames("transfer", "apples"), "the queue has taken the message")
 	})
 }
 
@@ -472,7 +473,6 @@ func TestTransactStopsWaitingForSessions(t *testing.T) {
 			g.broker.Cut()
 			err := <-result
 			requireFate(t, err, amqpjms.ErrNotSent)
-			require.NotErrorIs(t, err, context.Canceled, "the caller has not canceled")
 			require.NoError(t, g.transact(sending("y", "a", "b")))
 			require.Equal(t, []string{"y"}, g.queued("a"))
 		})
