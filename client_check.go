@@ -1,0 +1,181 @@
+package amqpjms
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// This file checks an encoded message against the connection's broker. It refuses a message that the broker would lose
+// or deliver early, and warns of lesser problems.
+
+// sendChecks holds a connection's state for checking outgoing messages, mainly their delays.
+type sendChecks struct {
+	probes        bool // delays need a test of the scheduler
+	scheduler     lazy[bool]
+	delaysByQueue bool // see delaysInQuorumQueues
+
+	warnedOfForm   sync.Once     // see warnOfDelay
+	warned         sync.Map      // a set of texts and letterLoops; see warnOnce
+	warnedOfFaults atomic.Uint32 // a rowSet; see checkFaults
+	warnedOfUnit   *sync.Once    // shared by the Client's connections
+}
+
+// check returns an error if the broker would lose an encoded message, deliver it early, or close the link because of
+// it. Other problems are only logged.
+func (k *connection) check(ctx context.Context, encoded []byte, s sending) error {
+	var m RawMessage
+	if !k.detected.hasTestedDelays() || m.Parse(encoded) != nil { // nothing is known of other products
+		return nil
+	}
+	broker := k.detected
+	broker.Delay = s.form
+	h := m.holdAt(&broker, s.now.UnixMilli())
+	if k.refuses(h, s.forwarded) {
+		if k.detected.servesForm(k.peer.Delay) {
+			return h.refusal(&k.detected, ": use Producer.DeliveryDelay")
+		}
+		return h.refusal(&k.detected, "")
+	}
+	if err := k.checkFaults(&m, h, s); err != nil {
+		return err
+	}
+	k.warnOfDelay(&m, h, s.to)
+	needsScheduler := h.timing == timingIfScheduler || h.fault != nil
+	if k.probes && needsScheduler && (h.form != DelayUnset || !s.forwarded) { // Forward passes schedules on
+		if err := k.checkScheduler(ctx); err != nil {
+			return err
+		}
+	}
+	k.warnOfDelayedGroup(&m, h, s.to)
+	return nil
+}
+
+// refuses reports whether the Client refuses a message because the broker would deliver it early (AMQ-8320).
+func (k *connection) refuses(h hold, forwarded bool) bool {
+	switch {
+	case h.fault != nil:
+		return k.isIdentified() // otherwise checkFaults warns
+	case h.form != DelayUnset && h.timing == timingEarly:
+		return true
+	case forwarded: // Classic leaves schedules on delivered messages; refusing such a message would block a relay forever
+		return false
+	}
+	return h.timing == timingEarly || h.ignored != spelling{} && !k.options.AssumeScheduler
+}
+
+// checkFaults returns an error if the broker would lose a message, or close the link because of it. It logs each
+// other kind of fault once per connection. If the broker has not announced its product and is known only from
+// ClientOptions.Peer, all faults are only logged.
+func (k *connection) checkFaults(m *RawMessage, h hold, s sending) error {
+	table := k.detected.faults()
+	found := m.findingsAmong(table, k.rowsToCheck(table, s), s.now.UnixMilli())
+	found = slices.DeleteFunc(found, func(f finding) bool { return f.spares != nil && f.spares(&k.detected) })
+	if len(found) > 0 { // a malformed destination is also a fault of the "to" field, which must not be merely logged
+		address, _ := k.peer.Address(s.to) // the sender reports the error
+		if err := checkLinkAddress(k.amqp.Properties(), address); err != nil {
+			return err
+		}
+	}
+	for _, f := range found {
+		if f.harm == harmFatal && k.isIdentified() {
+			return s.blame(&f.part, f.refusal(&k.detected, h.form != DelayUnset || h.mayBeHeld()))
+		}
+	}
+	for _, f := range found {
+		warned := rowSet(k.warnedOfFaults.Or(uint32(f.row)))
+		if warned&f.row == 0 {
+			what, name := f.place()
+			k.log.Warn("amqpjms: the broker may mistreat a message, which is sent all the same: "+f.effect+"; "+f.advice(),
+				"address", k.address, "product", k.detected.Product, "destination", quoteDestination(s.to), "part", what+" "+name)
+		}
+	}
+	return nil
+}
+
+// blame marks the refusal of a part as unsendable, unless the part comes from the Producer or from ResendOptions.
+func (s *sending) blame(p *part, refusal error) error {
+	switch {
+	case p.in == inField && p.field == FieldUserID && !s.forwarded,
+		p.in == inField && p.field == FieldMessageID && s.setsID,
+		p.in == inProperty && slices.ContainsFunc(s.setsProperties, func(e Entry) bool { return e.Name == string(p.name) }):
+		return refusal
+	}
+	return unsendable(refusal)
+}
+
+// rowsToCheck returns the rows that can still lead to a refusal or a warning. Every message of a healthy program can have
+// a fault that only harms another kind of consumer, so such a fault costs nothing once it is logged.
+func (k *connection) rowsToCheck(table *faultTable, s sending) rowSet {
+	decisive := table.byHarm[harmFatal] | table.byHarm[harmUnread] // an unread message escapes the fatal faults
+	skipped := rowSet(k.warnedOfFaults.Load())&^decisive | table.byHarm[harmRejected]
+	if s.forwarded {
+		skipped |= table.opensBody
+	}
+	return allRows &^ skipped
+}
+
+// isIdentified reports whether the broker itself has named a known product.
+func (k *connection) isIdentified() bool {
+	_, known := DetectPeer(k.amqp.Properties())
+	return known
+}
+
+// warnOfDelay warns about a delay that the broker does not support by default. The message is not refused, because a
+// setting or plugin that the Client cannot see may add support.
+func (k *connection) warnOfDelay(m *RawMessage, h hold, to Destination) {
+	switch {
+	case k.options.AssumeScheduler:
+	case k.delaysByQueue && h.form == DelayAbsolute:
+		k.warnOnce(to, "amqpjms: on RabbitMQ only quorum queues delay, and other queues deliver at once: "+
+			"if all your delayed messages go to quorum queues, and all nodes run 4.4 or later, set ClientOptions.AssumeScheduler")
+	case h.timing == timingIfPlugin && h.form != DelayUnset:
+		k.warnedOfForm.Do(func() {
+			k.log.Warn("amqpjms: the broker ignores this form of delay and delivers at once: leave ClientOptions.Peer unset, "+
+				"or set ClientOptions.AssumeScheduler if a plugin serves it", "address", k.address, "product", k.detected.Product, "form", h.form.String())
+		})
+	case k.detected.dropsDelayed(to) && (h.timing == timingHeld || m.waits(spelling{annotationNotBefore, false}, 0)): // even a past time
+		k.warnOnce(to, "amqpjms: Broker-J discards delayed messages to a topic unless its context variable queue.holdOnPublishEnabled is true: "+
+			"set that, and then ClientOptions.AssumeScheduler")
+	}
+}
+
+// warnOfDelayedGroup warns if the broker will delay a grouped message and may then deliver it out of order.
+func (k *connection) warnOfDelayedGroup(m *RawMessage, h hold, to Destination) {
+	if !h.mayBeHeld() || !k.detected.reordersDelayed() {
+		return
+	}
+	if _, grouped, _ := m.text(FieldGroupID); grouped {
+		k.warnOnce(to, "amqpjms: the broker can reorder the delayed messages of a group: if their order matters, send them without a delay")
+	}
+}
+
+// repeatingSchedules are ActiveMQ Classic's scheduling properties and annotations, other than a plain delay.
+var repeatingSchedules = [...]spelling{
+	{"AMQ_SCHEDULED_PERIOD", true}, {"AMQ_SCHEDULED_REPEAT", true}, {"AMQ_SCHEDULED_CRON", true},
+	{annotationPeriod, false}, {"x-opt-delivery-repeat", false}, {annotationCron, false},
+}
+
+// mayFailAfterCommit reports whether an encoded message has a schedule that can make the broker reject a
+// commit after storing it. A plain delay cannot do that.
+func (k *connection) mayFailAfterCommit(encoded []byte) bool {
+	var m RawMessage
+	if !k.detected.schedulesAfterCommit() || m.Parse(encoded) != nil {
+		return false
+	}
+	now := time.Now().UnixMilli()
+	return slices.ContainsFunc(repeatingSchedules[:], func(s spelling) bool { return m.waits(s, now) })
+}
+
+// warnOnce logs a warning about a destination, unless the connection has already logged the same text.
+func (k *connection) warnOnce(to Destination, text string) {
+	if _, warned := k.warned.Load(text); warned { // unlike LoadOrStore, this does not allocate
+		return
+	}
+	_, warned := k.warned.LoadOrStore(text, nil)
+	if !warned {
+		k.log.Warn(text, "address", k.address, "destination", quoteDestination(to))
+	}
+}
