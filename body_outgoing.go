@@ -20,10 +20,14 @@ import (
 // A missing body becomes an empty data section in a BytesMessage, and otherwise an amqp-value null,
 // because some peers end the session without a section. For a peer with NoNullBody it stays
 // missing, and a null is removed. For a peer with TextAsData, text becomes a data section.
-func (b Body) Outgoing(p Peer) Body { return b.outgoing(&p, false) }
+func (b Body) Outgoing(p Peer) Body {
+	b.makeOutgoing(&p, false)
+	return b
+}
 
-// outgoing is Outgoing for a body that may be partial; see [Message.More].
-func (b Body) outgoing(p *Peer, partial bool) Body {
+// makeOutgoing turns b into the result of Outgoing. b may be partial; see [Message.More]. makeOutgoing reports whether
+// Qpid JMS will decode b's data as UTF-8.
+func (b *Body) makeOutgoing(p *Peer, partial bool) (asUTF8 bool) {
 	b.textToData(p)
 	kind := b.Kind()
 	if kind == TextMessage && b.hidesText(partial) {
@@ -41,22 +45,41 @@ func (b Body) outgoing(p *Peer, partial bool) Body {
 			b.Value = amqp.Null{}
 		}
 	case formData:
-		if kind == TextMessage && b.readByContentType() {
+		if kind != TextMessage {
+			break
+		}
+		c, byType := b.readByContentType()
+		if byType {
 			b.Annotation = nil
 		}
+		cs, known := c.charsetInJava(!byType)
+		return known && cs == charset.UTF8
 	}
-	return b
+	return false
 }
 
-// readByContentType reports whether text in data must not have a kind: its charset is not part of
-// UTF-8.
-func (b Body) readByContentType() bool {
+// readByContentType reports whether text in data must not have a kind, because its charset is not part of UTF-8. If so,
+// it returns the parsed content-type too.
+func (b *Body) readByContentType() (c contentType, byType bool) {
 	if b.ContentType == contentText { // the usual value
-		return false
+		return c, false
 	}
-	c := parseContentType(b.ContentType)
+	c = parseContentType(b.ContentType)
 	cs, _, err := c.charset(b.ContentEncoding)
-	return c.textual() && (errors.Is(err, errUnknownCharset) || err == nil && cs != charset.UTF8 && cs != charset.ASCII)
+	return c, c.textual() && (errors.Is(err, errUnknownCharset) || err == nil && cs != charset.UTF8 && cs != charset.ASCII)
+}
+
+// charsetInJava returns the charset in which Qpid JMS decodes a TextMessage whose data has this type. annotated says
+// whether the message states its kind, which overrides the type's charset. Qpid JMS ignores a charset in the
+// content-encoding. known is false if the type names a charset that this package lacks, or is malformed.
+func (c *contentType) charsetInJava(annotated bool) (_ charset.Charset, known bool) {
+	if annotated {
+		return charset.UTF8, true // qpid-jms-receive: body-data-msg-type-text-iso-8859-1
+	}
+	if name, named := c.params["charset"]; named {
+		return charset.Lookup(name)
+	}
+	return charset.UTF8, c.err == nil
 }
 
 // textToData moves the text of a TextMessage to a data section, if the peer needs that.
@@ -107,18 +130,29 @@ func (b *Body) hidesText(partial bool) bool {
 	if partial {
 		return b.namesCompression()
 	}
+	switch {
+	case joinsToUTF8(b.Data):
+		return false
+	case b.namesCompression():
+		return true
+	}
 	// If the content-type has another charset, an unknown encoding may only repeat that charset, and Java reads the text.
-	return !joinsToUTF8(b.Data) && (b.namesCompression() || !b.readByContentType())
+	_, byType := b.readByContentType()
+	return !byType
 }
 
-// marksCompressedAsText reports whether b states that it is a TextMessage although its data is compressed. Text that
-// was decompressed but kept its content-encoding is valid UTF-8, and Java reads it.
-func (b *Body) marksCompressedAsText() bool {
-	if !b.namesCompression() {
-		return false
-	}
-	stated, _ := MessageKindFrom(b.Annotation)
-	return stated == Some(TextMessage) && !joinsToUTF8(b.Data)
+// A sentBody is a body as [Editor.Append] has written it, after properties have set its fields.
+type sentBody struct {
+	Body
+	asUTF8 bool // Qpid JMS decodes the data as UTF-8
+}
+
+// hasUnreadableText reports whether b is text whose data is not UTF-8, although Qpid JMS decodes it as UTF-8, or it is
+// compressed. Text that was decompressed but kept its content-encoding is valid UTF-8, and Java reads it. The data of
+// any other body is not read.
+func (b *sentBody) hasUnreadableText() bool {
+	inOtherCharset := b.Annotation == nil // only such text loses its kind
+	return (b.asUTF8 || inOtherCharset && b.namesCompression()) && !joinsToUTF8(b.Data)
 }
 
 func (b *Body) namesCompression() bool {
