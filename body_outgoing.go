@@ -52,8 +52,7 @@ func (b *Body) makeOutgoing(p *Peer, partial bool) (asUTF8 bool) {
 		if byType {
 			b.Annotation = nil
 		}
-		cs, known := c.charsetInJava(!byType)
-		return known && cs == charset.UTF8
+		return !c.setsCharsetInJava(!byType) // if it does, byType says that the charset is not UTF-8
 	}
 	return false
 }
@@ -69,17 +68,11 @@ func (b *Body) readByContentType() (c contentType, byType bool) {
 	return c, c.textual() && (errors.Is(err, errUnknownCharset) || err == nil && cs != charset.UTF8 && cs != charset.ASCII)
 }
 
-// charsetInJava returns the charset in which Qpid JMS decodes a TextMessage whose data has this type. annotated says
-// whether the message states its kind, which overrides the type's charset. Qpid JMS ignores a charset in the
-// content-encoding. known is false if the type names a charset that this package lacks, or is malformed.
-func (c *contentType) charsetInJava(annotated bool) (_ charset.Charset, known bool) {
-	if annotated {
-		return charset.UTF8, true // qpid-jms-receive: body-data-msg-type-text-iso-8859-1
-	}
-	if name, named := c.params["charset"]; named {
-		return charset.Lookup(name)
-	}
-	return charset.UTF8, c.err == nil
+// setsCharsetInJava reports whether Qpid JMS decodes a TextMessage's data in the charset that this type names. Otherwise
+// it uses UTF-8, whatever the content-encoding says. annotated says whether the message states its kind.
+func (c *contentType) setsCharsetInJava(annotated bool) bool {
+	_, named := c.params["charset"]
+	return named && !annotated // qpid-jms-receive: body-data-msg-type-text-iso-8859-1
 }
 
 // textToData moves the text of a TextMessage to a data section, if the peer needs that.
