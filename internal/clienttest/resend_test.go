@@ -2,6 +2,7 @@ package clienttest
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -107,6 +108,69 @@ func TestResendRefusesIgnoredDelay(t *testing.T) {
 			require.ErrorContains(t, err, row.want)
 		}
 	})
+}
+
+func TestResendOmitsEmptyReplyToOnlyForADelayOnClassic(t *testing.T) {
+	type row struct {
+		product, replyTo string
+		delay, kept      time.Duration // of the options, and of the message
+		omitted          bool
+	}
+	withRigs(t, map[string]row{
+		"a new delay":                 {product: classicProduct, delay: time.Hour, omitted: true},
+		"the message's delay":         {product: classicProduct, kept: time.Hour, omitted: true},
+		"an elapsed delay":            {product: classicProduct, kept: -time.Hour},
+		"no delay":                    {product: classicProduct},
+		"a named reply-to":            {product: classicProduct, delay: time.Hour, replyTo: "replies"},
+		"Artemis":                     {product: artemisProduct, delay: time.Hour},
+		"Classic only by the options": {delay: time.Hour},
+	}, func(t *testing.T, g *rig, row row) {
+		g.broker.Product, g.options.AssumeScheduler = row.product, true
+		if row.product == "" {
+			g.options.Peer = amqpjms.ActiveMQ()
+		}
+		g.dial()
+		m := &amqp.Message{Value: "x", Properties: &amqp.MessageProperties{ReplyTo: &row.replyTo}}
+		if row.kept != 0 {
+			m.Annotations = amqp.Annotations{amqpjms.AnnotationDeliveryTime: time.Now().Add(row.kept).UnixMilli()}
+		}
+		for _, v := range []amqpjms.View{viewOfUnknownPeer(m), {Message: m}} {
+			require.NoError(t, errors.Join(g.resendBothWays(v, &amqpjms.ResendOptions{DeliveryDelay: row.delay})...))
+		}
+		stored := slices.Concat(g.stored("q"), g.stored("queue://q"))
+		require.Len(t, stored, 4)
+		for _, got := range stored {
+			if row.omitted {
+				require.Nil(t, got.Properties.ReplyTo)
+				require.Equal(t, time.Now().Add(time.Hour).UnixMilli(), got.Annotations[amqpjms.AnnotationDeliveryTime])
+			} else {
+				require.Equal(t, &row.replyTo, got.Properties.ReplyTo)
+			}
+		}
+	})
+}
+
+// Each of these would still make Classic deliver the message at once.
+func TestResendRefusesOtherFaultsOfADelayOnClassic(t *testing.T) {
+	empty, blank, noName := "", " ", "queue://"
+	withRigs(t, map[string]*amqp.Message{
+		"a blank reply-to":             {Properties: &amqp.MessageProperties{ReplyTo: &blank}},
+		"a reply-to with only a kind":  {Properties: &amqp.MessageProperties{ReplyTo: &noName}},
+		"a time beside an empty field": {Properties: &amqp.MessageProperties{ReplyTo: &empty}, ApplicationProperties: map[string]any{"at": time.Unix(1, 0)}},
+	}, func(t *testing.T, g *rig, m *amqp.Message) {
+		g.broker.Product, g.options.AssumeScheduler = classicProduct, true
+		g.dial()
+		for _, err := range g.resendBothWays(viewOfUnknownPeer(m), &amqpjms.ResendOptions{DeliveryDelay: time.Hour}) {
+			require.ErrorIs(t, err, amqpjms.ErrUnsupported)
+		}
+		require.Zero(t, g.frames("transfer", "queue://q"))
+	})
+}
+
+// viewOfUnknownPeer returns a view whose reply-to Resend does not translate.
+func viewOfUnknownPeer(m *amqp.Message) amqpjms.View {
+	raw := new(amqpjms.RawMessage)
+	return amqpjms.Consumer{}.ViewRaw(must(raw, raw.Parse(must(m.MarshalBinary()))), time.Now())
 }
 
 func TestResendChecksExpirationAfterAnOutage(t *testing.T) {

@@ -28,6 +28,9 @@ func TestRecipes(t *testing.T) {
 	journeyStep(t, "replayExpired", hosts[:2], recipeReplayExpired)
 	journeyStep(t, "outbox", hosts, recipeOutbox)
 	journeyStep(t, "split", hosts[:3], recipeSplit)
+	journeyStep(t, "splitUndated", hosts[:3], recipeSplitUndated)
+	journeyStep(t, "noDelay", hosts, passOnDelayOf0)
+	journeyStep(t, "noReplyTo", hosts[:3], recipeRetryEmptyReplyTo)
 	journeyStep(t, "schedule", hosts[1:2], resendSchedule)
 	t.Run("annotations", func(t *testing.T) {
 		recipeForClassic(t, hosts[3].visit(t, "annotations", amqpjms.ClientOptions{}), hosts[1].visit(t, "annotations", amqpjms.ClientOptions{}))
