@@ -88,6 +88,6 @@ func Cases() (cases []Case) {
 	return append(cases,
 		Case{"a property makes it text", typed(amqpjms.Body{}, "application/xml"), NotUTF8},
 		Case{"a property makes it bytes", typed(amqpjms.Body{ContentType: "application/xml"}, "image/png"), Bytes},
-		Case{"a property names the charset", typed(amqpjms.Body{ContentType: "application/xml"}, "text/xml;charset=iso-8859-1"), Text},
+		Case{"a property names the charset", typed(amqpjms.Body{ContentType: "application/xml"}, "text/plain;charset=iso-8859-1"), Text},
 		Case{"BytesBody with a text type", typed(amqpjms.BytesBody(nil), "application/xml"), Bytes})
 }
