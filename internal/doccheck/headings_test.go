@@ -1,0 +1,86 @@
+package doccheck
+
+import (
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+// releasedAnchors returns the places in the manual that the Go code of any release names, in a comment, an error or a log
+// line. An empty anchor stands for the page alone.
+func releasedAnchors() (targets []linkTarget) {
+	for page, anchors := range map[string][]string{
+		"artemis":        {"filter-mismatch", "many-delayed-messages", "password-changes", "sharing-a-queue-with-plain-amqp-programs"},
+		"batches":        {""},
+		"broker-authors": {""},
+		"broker-j":       {"offline-no-local"},
+		"brokers":        {"where-a-rejected-message-goes"},
+		"classic":        {"jdbc-store", "large-backlogs", "recommended-settings", "schedule-splits-commit"},
+		"configuration":  {"embedded-types"},
+		"connecting":     {""},
+		"delivery-time":  {""},
+		"deviations":     {""},
+		"from-jms":       {"taking-over-a-durable-subscription"},
+		"groups":         {"head-of-line-blocking", "keeping-a-group-in-order", "ordering-by-a-business-key"},
+		"java-clients":   {"copying-properties-in-java"},
+		"jmswire":        {""},
+		"known-limits": {
+			"browser-ends-early", "changing-a-client-id", "dead-letter-blocked", "empty-after-loss", "empty-unconfirmed",
+			"full-destination", "group-ordering", "ignored-schedule", "late-reply-forbidden", "limit-inexact",
+			"link-closed-during-commit", "loss-costs-delivery", "message-kills-process", "order-of-outputs", "others-take-room",
+			"outcome-lost", "redeliver-costs-delivery", "refusal-costs-delivery", "refused-but-arrived", "refused-commit",
+			"silent-broker", "stop-at-first-group", "stop-costs-delivery", "stop-with-many-returned", "transaction-sessions",
+			"unconverted-message",
+		},
+		"libraries":       {"wrapping-the-client"},
+		"limits":          {""},
+		"messages":        {""},
+		"operations":      {"prefetch"},
+		"other-brokers":   {"router-ignores-transaction"},
+		"other-protocols": {""},
+		"own-connection":  {""},
+		"performance":     {""},
+		"rabbitmq":        {"default-priority", "recommended-settings", "streams", "the-consumer-timeout"},
+		"resending":       {"bridging-to-artemis", "federated-topics"},
+		"selectors":       {""},
+		"services":        {"consuming", "handing-a-message-back", "observing-outcomes", "retries-and-poison-messages"},
+		"transactions":    {""},
+		"troubleshooting": {"a-message-is-missing"},
+		"upgrading":       {""},
+		"wildcards":       {""},
+	} {
+		for _, anchor := range anchors {
+			targets = append(targets, linkTarget{filepath.Join("docs", page+".md"), anchor})
+		}
+	}
+	return targets
+}
+
+func TestManualKeepsWhatReleasesName(t *testing.T) {
+	t.Chdir(root)
+	pages := markdownPages(t)
+	for _, target := range releasedAnchors() {
+		if assert.Contains(t, slices.Collect(maps.Keys(pages)), target.path) && target.anchor != "" {
+			assert.Contains(t, anchorsOf(pages[target.path]), target.anchor, target.path)
+		}
+	}
+}
+
+func TestManualHeadingsAreNotSlugs(t *testing.T) {
+	t.Chdir(root)
+	logged := []string{"changing-a-client-id", "offline-no-local"} // users search for these as their logs spell them
+	slug := regexp.MustCompile(`^[a-z0-9]+(-[a-z0-9]+)+$`)
+	var slugs []string
+	for _, page := range markdownPages(t) {
+		for _, heading := range markdownHeading.FindAllStringSubmatch(proseOf(page), -1) {
+			if slug.MatchString(heading[1]) {
+				slugs = append(slugs, heading[1])
+			}
+		}
+	}
+	assert.ElementsMatch(t, logged, slugs)
+}
