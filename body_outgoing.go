@@ -48,17 +48,18 @@ func (b *Body) makeOutgoing(p *Peer, partial bool) (asUTF8 bool) {
 		if kind != TextMessage {
 			break
 		}
-		c, byType := b.readByContentType()
-		if byType {
+		c, inOtherCharset := b.readByContentType()
+		if inOtherCharset {
 			b.Annotation = nil
 		}
-		return !c.setsCharsetInJava(!byType) // if it does, byType says that the charset is not UTF-8
+		annotated := b.Annotation != nil
+		return !c.setsCharsetInJava(annotated) // Java misses another charset that only the content-encoding names
 	}
 	return false
 }
 
-// readByContentType reports whether text in data must not have a kind, because its charset is not part of UTF-8. If so,
-// it returns the parsed content-type too.
+// readByContentType reports whether text in data must not have a kind, because its charset is not part of UTF-8. It also
+// returns the parsed content-type, except for the usual one, because parsing allocates.
 func (b *Body) readByContentType() (c contentType, byType bool) {
 	if b.ContentType == contentText { // the usual value
 		return c, false
@@ -144,8 +145,8 @@ type sentBody struct {
 // compressed. Text that was decompressed but kept its content-encoding is valid UTF-8, and Java reads it. The data of
 // any other body is not read.
 func (b *sentBody) hasUnreadableText() bool {
-	inOtherCharset := b.Annotation == nil // only such text loses its kind
-	return (b.asUTF8 || inOtherCharset && b.namesCompression()) && !joinsToUTF8(b.Data)
+	isTextWithoutKind := b.Annotation == nil // Outgoing gives every other body a kind
+	return (b.asUTF8 || isTextWithoutKind && b.namesCompression()) && !joinsToUTF8(b.Data)
 }
 
 func (b *Body) namesCompression() bool {

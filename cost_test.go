@@ -2,6 +2,7 @@ package amqpjms
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -31,5 +32,24 @@ func TestAppendAllocsNothingForPlainContentTypes(t *testing.T) {
 	for _, contentType := range []string{"application/json", "application/cloudevents+json", "text/xml", "application/x-protobuf"} {
 		m := &Message{Body: Body{ContentType: contentType, Data: [][]byte{[]byte("{}")}}}
 		allocs(t, 0, contentType, func() { must(Editor{}.Append(buffer, Stamp{}, m)) })
+	}
+}
+
+// The check of text in data needs the charset, but must not parse the content-type again. Append parses it once for the
+// charset, and once more for the kind if the body states none.
+func TestAppendParsesParametersOnlyForKindAndCharset(t *testing.T) {
+	buffer := make([]byte, 0, 256)
+	for _, contentType := range []string{"application/json; charset=utf-8", "text/plain; charset=iso-8859-1"} {
+		parse := testing.AllocsPerRun(10, func() { parseContentType(contentType) })
+		m := &Message{Body: Body{ContentType: contentType, ContentEncoding: "latin1", Data: [][]byte{[]byte("caf\xe9")}}}
+		check := func() {
+			_, body, err := new(Editor).appendMessage(buffer, new(Stamp), m)
+			if err != nil || body.hasUnreadableText() != strings.HasSuffix(contentType, "utf-8") {
+				t.Error("wrong result for", contentType, err)
+			}
+		}
+		allocs(t, 2*parse, contentType, check)
+		m.Body.Annotation = int8(TextMessage)
+		allocs(t, parse, contentType+", stated", check)
 	}
 }

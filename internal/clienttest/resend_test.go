@@ -152,16 +152,22 @@ func TestResendOmitsEmptyReplyToOnlyForADelayOnClassic(t *testing.T) {
 
 // Each of these would still make Classic deliver the message at once.
 func TestResendRefusesOtherFaultsOfADelayOnClassic(t *testing.T) {
-	empty, blank, noName := "", " ", "queue://"
-	withRigs(t, map[string]*amqp.Message{
-		"a blank reply-to":             {Properties: &amqp.MessageProperties{ReplyTo: &blank}},
-		"a reply-to with only a kind":  {Properties: &amqp.MessageProperties{ReplyTo: &noName}},
-		"a time beside an empty field": {Properties: &amqp.MessageProperties{ReplyTo: &empty}, ApplicationProperties: map[string]any{"at": time.Unix(1, 0)}},
-	}, func(t *testing.T, g *rig, m *amqp.Message) {
+	type row struct {
+		replyTo    string
+		properties map[string]any
+		blamed     string
+	}
+	withRigs(t, map[string]row{
+		"a blank reply-to":             {" ", nil, "field reply-to"},
+		"a reply-to with only a kind":  {"queue://", nil, "field reply-to"},
+		"a time beside an empty field": {"", map[string]any{"at": time.Unix(1, 0)}, `property "at"`},
+	}, func(t *testing.T, g *rig, row row) {
+		m := &amqp.Message{Properties: &amqp.MessageProperties{ReplyTo: &row.replyTo}, ApplicationProperties: row.properties}
 		g.broker.Product, g.options.AssumeScheduler = classicProduct, true
 		g.dial()
 		for _, err := range g.resendBothWays(viewOfUnknownPeer(m), &amqpjms.ResendOptions{DeliveryDelay: time.Hour}) {
 			require.ErrorIs(t, err, amqpjms.ErrUnsupported)
+			require.ErrorContains(t, err, row.blamed)
 		}
 		require.Zero(t, g.frames("transfer", "queue://q"))
 	})
