@@ -53,7 +53,7 @@ func (b *Body) makeOutgoing(p *Peer, partial bool) (asUTF8 bool) {
 			b.Annotation = nil
 		}
 		annotated := b.Annotation != nil
-		return !c.setsCharsetInJava(annotated) // Java misses another charset that only the content-encoding names
+		return !c.setsCharsetInJava(annotated) // Java ignores a charset that only the content-encoding names
 	}
 	return false
 }
