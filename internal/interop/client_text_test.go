@@ -68,3 +68,28 @@ func TestClientWarnsOfTextThatJavaCannotDecode(t *testing.T) {
 		}
 	}, installed()...)
 }
+
+// The warning is due exactly if Qpid JMS cannot read the message.
+func TestClientWarnsOfCompressedDataMarkedAsText(t *testing.T) {
+	const text, warning = `{"customer":7}`, "compressed data is marked as text"
+	on(t, func(t *testing.T, s *site) {
+		c, q, app := s.service(t), s.node(t, "queue"), startApp(t, s.url())
+		inflated := &amqpjms.Message{Body: must(amqpjms.TextDataBody(text))}
+		inflated.Body.ContentEncoding = "gzip"
+		c.send(t, q.producer(), inflated)
+		require.Equal(t, jms(text).String(), app.receive(t, q.jms).Body.String())
+
+		advised := &amqpjms.Message{Body: amqpjms.BytesBody(gzipped(text))}
+		advised.Body.ContentEncoding = "gzip"
+		c.send(t, q.producer(), advised)
+		require.Equal(t, jms(gzipped(text)).String(), app.receive(t, q.jms).Body.String())
+		require.False(t, c.log.contains(warning))
+
+		compressed := *inflated
+		compressed.Body.Data = [][]byte{gzipped(text)}
+		c.send(t, q.producer(), &compressed)
+		require.True(t, c.log.contains(warning))
+		_, err := app.do(t, command{Op: "receive", Destination: &q.jms})
+		require.ErrorContains(t, err, "Cannot decode String in UTF-8")
+	}, installed()...)
+}
