@@ -16,7 +16,7 @@ func releasedAnchors() (targets []linkTarget) {
 	for page, anchors := range map[string][]string{
 		"artemis":        {"filter-mismatch", "many-delayed-messages", "password-changes", "sharing-a-queue-with-plain-amqp-programs"},
 		"batches":        {""},
-		"broker-authors": {""},
+		"broker-authors": {"", "changing-a-message"},
 		"broker-j":       {"offline-no-local"},
 		"brokers":        {"where-a-rejected-message-goes"},
 		"classic":        {"jdbc-store", "large-backlogs", "recommended-settings", "recurring-schedules-in-a-transaction", "schedule-splits-commit"},
@@ -45,7 +45,7 @@ func releasedAnchors() (targets []linkTarget) {
 		"operations":      {"prefetch"},
 		"other-brokers":   {"a-router-can-ignore-transactions", "router-ignores-transaction"},
 		"other-protocols": {""},
-		"own-connection":  {""},
+		"own-connection":  {"", "adding-the-mapping-to-a-working-program"},
 		"performance":     {""},
 		"rabbitmq":        {"default-priority", "recommended-settings", "streams", "the-consumer-timeout"},
 		"resending":       {"bridging-to-artemis", "federated-topics"},
