@@ -2,10 +2,12 @@ package parity
 
 import (
 	"context"
+	"math"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 )
 
@@ -38,6 +40,16 @@ func topicScenarios() []Scenario {
 			w.sendWith(amqpjms.Producer{Destination: w.topic, Priority: amqpjms.Some[uint8](9), Mode: amqpjms.NonPersistent}, w.message("fleeting"))
 			w.sendWith(amqpjms.Producer{Destination: w.topic, Priority: amqpjms.Some[uint8](9)}, w.message("urgent"))
 			w.note("%v; %v", byText.next(1), byHeader.next(1))
+		},
+	}, {
+		Name: "a negative expiration, as from Qpid JMS's largest time to live, means never",
+		Want: "lasting",
+		run: func(w *world) {
+			subscriber := w.listen(w.client, amqpjms.Consumer{Destination: w.topic, Selector: "AMQExpiration = 0"})
+			overflowed := time.UnixMilli(time.Now().UnixMilli() + math.MaxInt64)
+			m := &amqp.Message{Value: "lasting", Properties: &amqp.MessageProperties{AbsoluteExpiryTime: &overflowed}}
+			w.must(w.client.Forward(w.ctx, w.topic, amqpjms.View{Message: m}))
+			w.note("%v", subscriber.next(1))
 		},
 	}, {
 		Name: "no-local leaves out the messages of its own connection", // [jms 8.3.1]
