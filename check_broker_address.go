@@ -14,10 +14,16 @@ import (
 // checkLinkAddress returns a permanent error if a broker with these connection properties would close the whole
 // connection at an attach to address. A dynamic link has no address.
 func checkLinkAddress(properties map[string]any, address string) error {
-	if address == "" || isClassicAddress([]byte(address)) {
+	if address == "" {
 		return nil
 	}
-	if p, _ := DetectPeer(properties); p.Product != productActiveMQ {
+	broker, _ := DetectPeer(properties)
+	return broker.checkLinkAddress(address)
+}
+
+// checkLinkAddress is like the function of that name, for a broker that is already known.
+func (p *Peer) checkLinkAddress(address string) error {
+	if p.Product != productActiveMQ || isClassicAddress([]byte(address)) {
 		return nil
 	}
 	why := "an empty name"

@@ -92,17 +92,28 @@ func (c *checker) wellFormed(s *Section) bool {
 }
 
 // goAMQPFailure describes how go-amqp fails to decode sections, or returns "".
-func goAMQPFailure(scratch *amqp.Message, sections []byte) (what string) {
-	defer func() {
-		if recover() != nil {
-			what = "cannot be decoded" + harmsProgram
-		}
-	}()
+func goAMQPFailure(scratch *amqp.Message, sections []byte) string {
 	*scratch = amqp.Message{}
-	if err := scratch.UnmarshalBinary(sections); err != nil {
+	switch err := unmarshalRecovering(scratch, sections); err {
+	case nil:
+		return ""
+	case errGoAMQPPanics:
+		return "cannot be decoded" + harmsProgram
+	default:
 		return "cannot be decoded (" + quote(err.Error()) + ")" + harmsLink
 	}
-	return ""
+}
+
+var errGoAMQPPanics = errors.New("its decoder panics")
+
+// unmarshalRecovering decodes sections into m, and returns errGoAMQPPanics instead of panicking.
+func unmarshalRecovering(m *amqp.Message, sections []byte) (err error) {
+	defer func() {
+		if recover() != nil {
+			err = errGoAMQPPanics
+		}
+	}()
+	return m.UnmarshalBinary(sections)
 }
 
 // scan reports values that go-amqp is known to fail on.

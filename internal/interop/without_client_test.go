@@ -1,0 +1,303 @@
+//go:build interop
+
+package interop
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/recipes"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// This file runs the code of docs/resending.md, "Without a Client".
+
+// An ownWorker consumes a queue one message at a time, and uses either the recipes for go-amqp or those on bytes.
+type ownWorker struct {
+	*site
+	in          *receiver
+	mover       recipes.Mover
+	queue, dead node
+	onBytes     bool
+}
+
+func (s *site) ownWorker(t *testing.T, from, queue, dead node, onBytes bool) *ownWorker {
+	in, err := s.tryOpen(t, from, amqp.ReceiverOptions{Credit: -1})
+	require.NoError(t, err)
+	w := &ownWorker{site: s, in: in, queue: queue, dead: dead, onBytes: onBytes, mover: recipes.Mover{
+		From:     amqpjms.Consumer{Peer: s.broker.peer, Destination: from.destination},
+		Receiver: in.Receiver, Queue: queue.destination, Dead: dead.destination,
+	}}
+	require.NoError(t, w.mover.Open(patiently(t), s.session))
+	return w
+}
+
+// A timedMessage has its time of receipt.
+type timedMessage struct {
+	received
+	at time.Time
+}
+
+// take returns the next message, after failing it a number of times.
+func (w *ownWorker) take(t *testing.T, failures int) timedMessage {
+	t.Helper()
+	for {
+		require.NoError(t, w.in.IssueCredit(1))
+		m := w.in.take(t, patience)
+		require.NotNil(t, m.Message, "a message was lost")
+		if failures == 0 {
+			return timedMessage{m, time.Now()}
+		}
+		require.NoError(t, amqpjms.ModifiedFailed.Settle(patiently(t), w.in.Receiver, m.Message))
+		failures--
+	}
+}
+
+func (w *ownWorker) store(t *testing.T, m timedMessage, to node, next []byte, err error) {
+	t.Helper()
+	require.NoError(t, err)
+	w.transmitEncoded(t, to, next)
+	w.in.accept(t, m.received)
+}
+
+func (w *ownWorker) retry(t *testing.T, m timedMessage) {
+	if !w.onBytes {
+		require.NoError(t, w.mover.Retry(patiently(t), w.mover.From.View(m.Message, m.at), errOutOfStock))
+		return
+	}
+	next, to, err := recipes.RetryBytes(w.mover.From, m.encoded, m.at, w.queue.destination, w.dead.destination, errOutOfStock)
+	w.store(t, m, node{destination: to}, next, err)
+}
+
+func (w *ownWorker) deadLetter(t *testing.T, m timedMessage) {
+	if !w.onBytes {
+		require.NoError(t, w.mover.DeadLetter(patiently(t), w.mover.From.View(m.Message, m.at), errOutOfStock))
+		return
+	}
+	next, err := w.mover.From.AppendDeadLetter(nil, m.encoded, w.dead.destination, errOutOfStock, time.Now())
+	w.store(t, m, w.dead, next, err)
+}
+
+func (w *ownWorker) replay(t *testing.T, m timedMessage) {
+	if !w.onBytes {
+		require.NoError(t, w.mover.Replay(patiently(t), w.mover.From.View(m.Message, m.at)))
+		return
+	}
+	next, err := recipes.ReplayBytes(w.broker.peer, w.mover.From.ViewRaw(m.raw, m.at), w.queue.destination)
+	w.store(t, m, w.queue, next, err)
+}
+
+func inBothForms(t *testing.T, test func(t *testing.T, onBytes bool)) {
+	t.Run("go-amqp", func(t *testing.T) { test(t, false) })
+	t.Run("bytes", func(t *testing.T) { test(t, true) })
+}
+
+// A failingMessage is sent to a queue, and fails there.
+type failingMessage struct {
+	send    func(t *testing.T, to node)
+	body    string // as Qpid JMS reads it
+	expires bool   // while it is being handled
+}
+
+// failingMessages returns messages by their JMSType.
+func (s *site) failingMessages() map[string]failingMessage {
+	const ttl = 4000 // in which the message must reach the worker
+	all := map[string]failingMessage{}
+	fromJMS := func(name string, m message) {
+		m.Headers, m.DeliveryMode = map[string]value{"JMSType": jms(name)}, s.jmsMode()
+		body := "null"
+		if m.Kind == "" {
+			m.Body, body = ptr(jms("hi")), `string "hi"`
+		}
+		all[name] = failingMessage{func(t *testing.T, to node) { s.app.send(t, to.jms, m) }, body, m.TimeToLive == ttl}
+	}
+	fromGo := func(name string, m *amqp.Message) {
+		m.Value, m.Properties = "hi", &amqp.MessageProperties{Subject: &name}
+		all[name] = failingMessage{send: func(t *testing.T, to node) { s.transmit(t, to.destination, m) }, body: `string "hi"`}
+	}
+	fromJMS("expired", message{TimeToLive: ttl})
+	fromJMS("largest time to live", message{TimeToLive: math.MaxInt64})
+	fromJMS("duplicate id", message{Properties: []property{{"_AMQ_DUPL_ID", jms("1")}}})
+	fromJMS("last value", message{Properties: []property{{"_AMQ_LVQ_NAME", jms("key")}}})
+	fromJMS("null body", message{Kind: "text"})
+	fromGo("ttl alone", &amqp.Message{Header: &amqp.MessageHeader{TTL: time.Hour}})
+	fromGo("relative delay", &amqp.Message{Annotations: amqp.Annotations{amqpjms.AnnotationDeliveryDelay: int64(100)}})
+	if s.broker.product == rabbit {
+		fromGo("ignored delay", &amqp.Message{Annotations: amqp.Annotations{amqpjms.AnnotationDeliveryTime: time.Now().Add(time.Hour).UnixMilli()}})
+	} else {
+		fromJMS("delayed", message{DeliveryDelay: 300})
+	}
+	return all
+}
+
+// failNext sends a message, and returns it after two failed deliveries.
+func (w *ownWorker) failNext(t *testing.T, m failingMessage) timedMessage {
+	t.Helper()
+	m.send(t, w.queue)
+	got := w.take(t, 2)
+	if m.expires {
+		time.Sleep(time.Until(time.UnixMilli(must(got.view.Expiration()) + 10)))
+	}
+	return got
+}
+
+// onDelayingBrokers runs a test with a JMS application that skips any message with two failed deliveries.
+func onDelayingBrokers(t *testing.T, test func(t *testing.T, s *site)) {
+	onAllAtOnce(t, func(t *testing.T, s *site) {
+		s.app = startApp(t, withOption(s.url(), "jms.redeliveryPolicy.maxRedeliveries=1"))
+		test(t, s)
+	}, schedulingActiveMQ(), brokerJ(), installedArtemis(), installedRabbitMQ())
+}
+
+func withOption(url, option string) string {
+	if strings.Contains(url, "?") {
+		return url + "&" + option
+	}
+	return url + "?" + option
+}
+
+// requireOriginal receives with Qpid JMS, and compares the message with the one that was sent.
+func (s *site) requireOriginal(t *testing.T, from node, name string, m failingMessage) view {
+	t.Helper()
+	got := s.app.receive(t, from.jms)
+	require.Equal(t, []string{jms(name).String(), "text", m.body, from.jms.String(), "boolean false"},
+		[]string{got.JMSType.String(), got.Type, got.Body.String(), got.JMSDestination.String(), got.JMSRedelivered.String()})
+	return got
+}
+
+func TestWithoutClientRetries(t *testing.T) {
+	t.Parallel()
+	onDelayingBrokers(t, func(t *testing.T, s *site) {
+		inBothForms(t, func(t *testing.T, onBytes bool) {
+			q, dead := s.node(t, "orders-"+strconv.FormatBool(onBytes)), s.node(t, "dead")
+			w := s.ownWorker(t, q, q, dead, onBytes)
+			for name, m := range s.failingMessages() {
+				failed := w.failNext(t, m)
+				start := time.Now()
+				w.retry(t, failed)
+				if m.expires || s.broker.product == rabbit {
+					assert.Contains(t, s.requireOriginal(t, dead, name, m).Properties["DeadLetterReason"].String(), "out of stock")
+					continue
+				}
+				got := s.requireOriginal(t, q, name, m)
+				assert.Equal(t, "long 1", got.Properties["retries"].String(), name)
+				due := must(strconv.ParseInt(unquote(got.JMSDeliveryTime.V), 10, 64))
+				assert.GreaterOrEqual(t, due, start.UnixMilli()+1000, name)
+				if s.broker.product != activeMQ().product { // whose scheduler can be a second early
+					assert.GreaterOrEqual(t, time.Now().UnixMilli(), due, name)
+				}
+				if name == "largest time to live" {
+					assert.Equal(t, jms(must(failed.view.Expiration())).String(), got.JMSExpiration.String())
+				}
+			}
+		})
+	})
+}
+
+func TestWithoutClientDeadLettersAndReplays(t *testing.T) {
+	t.Parallel()
+	onDelayingBrokers(t, func(t *testing.T, s *site) {
+		inBothForms(t, func(t *testing.T, onBytes bool) {
+			suffix := strconv.FormatBool(onBytes)
+			q, dead := s.node(t, "orders-"+suffix), s.node(t, "dead-"+suffix)
+			w, all := s.ownWorker(t, q, q, dead, onBytes), s.failingMessages()
+			names := slices.Sorted(maps.Keys(all))
+			for _, name := range names {
+				w.deadLetter(t, w.failNext(t, all[name]))
+				got := s.requireOriginal(t, dead, name, all[name])
+				assert.Equal(t, []string{"long 0", `string "out of stock"`, jms(q.destination.Name).String()},
+					[]string{got.JMSExpiration.String(), got.Properties["DeadLetterReason"].String(), got.Properties["DeadLetterSource"].String()}, name)
+			}
+
+			q = s.node(t, "replayed-"+suffix) // whose address has not yet seen the duplicate id
+			w, replayer := s.ownWorker(t, q, q, dead, onBytes), s.ownWorker(t, dead, q, node{}, onBytes)
+			for _, name := range names {
+				w.deadLetter(t, w.failNext(t, all[name]))
+				replayer.replay(t, replayer.take(t, 0))
+				assert.NotContains(t, s.requireOriginal(t, q, name, all[name]).Properties, "DeadLetterReason")
+			}
+		})
+	})
+}
+
+// Qpid JMS hides a letter that has kept its delivery count, as one made with a Change does.
+func TestWithoutClientCountHidesLetter(t *testing.T) {
+	t.Parallel()
+	s := installedArtemis().site(t)
+	s.app = startApp(t, withOption(s.url(), "jms.redeliveryPolicy.maxRedeliveries=1"))
+	dead := s.node(t, "dead")
+	for _, m := range []*amqp.Message{{Header: &amqp.MessageHeader{Priority: 4, DeliveryCount: 2}, Value: "counted"}, {Value: "end"}} {
+		s.transmit(t, dead.destination, m)
+	}
+	assert.Equal(t, `string "end"`, s.app.receive(t, dead.jms).Body.String())
+}
+
+// Artemis would keep only the second of two letters with the same key. Some Go senders set both Data and Value.
+func TestWithoutClientKeepsLastValues(t *testing.T) {
+	t.Parallel()
+	s := &site{client: artemisWith(t, recommended(t, "artemis.md"), lastValueQueues).client, name: "values"}
+	inBothForms(t, func(t *testing.T, onBytes bool) {
+		q, dead := s.node(t, "orders-"+strconv.FormatBool(onBytes)), s.queue(t, "last.dead-"+strconv.FormatBool(onBytes))
+		w := s.ownWorker(t, q, q, dead, onBytes)
+		for _, body := range []string{"older", "newer"} {
+			s.transmit(t, q.destination, &amqp.Message{ApplicationProperties: map[string]any{"_AMQ_LVQ_NAME": "key"}, Value: body, Data: [][]byte{[]byte(body)}})
+			w.deadLetter(t, w.take(t, 0))
+		}
+		letters := s.open(t, dead)
+		for _, body := range []string{"older", "newer"} {
+			letter := letters.next(t)
+			assert.Equal(t, []any{body, body}, []any{letter.Value, string(letter.GetData())})
+		}
+	})
+}
+
+// The manual's limits of a retry, on brokers with their default settings.
+func TestWithoutClientOnDefaults(t *testing.T) {
+	t.Parallel()
+	t.Run("Classic retries at once", func(t *testing.T) {
+		s := installedActiveMQ().site(t)
+		q := s.node(t, "orders")
+		w := s.ownWorker(t, q, q, s.node(t, "dead"), false)
+		s.transmit(t, q.destination, &amqp.Message{ApplicationProperties: map[string]any{"retries": 3}, Value: "hi"})
+		w.retry(t, w.take(t, 0))
+		retry := w.take(t, 0)
+		assert.Less(t, retry.at.UnixMilli(), must(retry.view.DeliveryTime()))
+		w.retry(t, retry) // the fifth failure
+		assert.Equal(t, "hi", s.client.receive(t, w.dead).Value)
+	})
+	t.Run("Broker-J refuses, and keeps the original", func(t *testing.T) {
+		s := installedBrokerJ().site(t)
+		q := s.node(t, "orders")
+		w := s.again(t)
+		worker := (&site{client: w}).ownWorker(t, q, q, s.node(t, "dead"), false)
+		s.transmit(t, q.destination, &amqp.Message{Value: "hi"})
+		require.Error(t, worker.mover.Retry(patiently(t), worker.take(t, 0).view, errOutOfStock))
+		require.NoError(t, w.conn.Close())
+		assert.Equal(t, "hi", s.client.receive(t, q).Value)
+	})
+}
+
+// A waiting queue's own time to live is a safe delay, but the message's ttl is not.
+func TestWithoutClientWaitsOnRabbitMQ(t *testing.T) {
+	t.Parallel()
+	s := installedRabbitMQ().site(t)
+	s.app = startApp(t, s.url())
+	q, waiting := s.node(t, "orders"), amqpjms.Queue.Named(s.name+"-waiting")
+	require.NoError(t, s.management.declare(patiently(t), waiting.Name, map[string]any{
+		"x-message-ttl": int64(1000), "x-dead-letter-exchange": "", "x-dead-letter-routing-key": q.destination.Name,
+		"x-queue-type": "quorum", "x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish",
+	}))
+	for _, m := range []*amqp.Message{{Header: &amqp.MessageHeader{TTL: 500 * time.Millisecond}, Value: "by its ttl"}, {Value: "by the queue"}} {
+		v := amqpjms.Consumer{Peer: s.broker.peer}.View(m, time.Now())
+		s.transmit(t, waiting, must(v.CopyForResend(s.broker.peer, waiting, nil, time.Now())))
+	}
+	assert.Equal(t, `string "by the queue"`, s.app.receive(t, q.jms).Body.String())
+}

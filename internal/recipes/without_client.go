@@ -1,0 +1,121 @@
+package recipes
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+)
+
+// This file has the retries, replays and dead letters of programs without a Client.
+
+// backoff returns the options of a message's next retry, after 1, 2, 4 or 8 seconds. It returns nil after the fourth retry.
+func backoff(v amqpjms.View) *amqpjms.ResendOptions {
+	retries, _ := v.Property("retries").Long() // 0 if the message has none
+	if retries < 0 || retries >= 4 {
+		return nil
+	}
+	count := []amqpjms.Entry{{Name: "retries", Value: retries + 1}}
+	return &amqpjms.ResendOptions{DeliveryDelay: time.Second << retries, Properties: count}
+}
+
+// afresh returns the options that replay a dead letter as a new attempt.
+func afresh() *amqpjms.ResendOptions {
+	return &amqpjms.ResendOptions{NoExpiration: true, Properties: []amqpjms.Entry{
+		{Name: "retries"}, {Name: "DeadLetterReason"}, {Name: "DeadLetterSource"}, {Name: "DeadLetterOriginalDestination"},
+	}}
+}
+
+// A Mover sends a copy of a message that go-amqp has received, and then accepts the original.
+type Mover struct {
+	From        amqpjms.Consumer // the broker's Peer, and the Receiver's Destination
+	Receiver    *amqp.Receiver
+	Queue, Dead amqpjms.Destination // for retries or replays, and for dead letters
+	senders     map[amqpjms.Destination]*amqp.Sender
+}
+
+// Open opens the senders. Without Producer.Link, Artemis could make a topic of a new name.
+func (m *Mover) Open(ctx context.Context, session *amqp.Session) error {
+	m.senders = map[amqpjms.Destination]*amqp.Sender{}
+	for _, to := range []amqpjms.Destination{m.Queue, m.Dead} {
+		link, errLink := amqpjms.Producer{Peer: m.From.Peer, Destination: to}.Link()
+		options, err := link.SenderOptions()
+		if err := cmp.Or(errLink, err); err != nil {
+			return err
+		}
+		m.senders[to], err = session.NewSender(ctx, link.Address, options)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Retry sends a delayed copy to Queue. If there can be no retry, it makes a dead letter.
+func (m *Mover) Retry(ctx context.Context, v amqpjms.View, failure error) error {
+	if options := backoff(v); options != nil {
+		retry, err := v.CopyForResend(m.From.Peer, m.Queue, options, time.Now())
+		if err == nil {
+			return m.move(ctx, v, retry, m.Queue)
+		}
+		failure = errors.Join(failure, err)
+	}
+	return m.DeadLetter(ctx, v, failure)
+}
+
+// DeadLetter moves a message to Dead.
+func (m *Mover) DeadLetter(ctx context.Context, v amqpjms.View, reason error) error {
+	original, letter := *v.Message, new(amqp.Message)
+	if original.Value == nil && original.Data == nil && original.Sequence == nil && !m.From.Peer.NoNullBody {
+		original.Value = amqp.Null{} // go-amqp drops a null body whenever it decodes one
+	}
+	encoded, errEncode := original.MarshalBinary()
+	encoded, errLetter := m.From.AppendDeadLetter(nil, encoded, m.Dead, reason, time.Now())
+	if err := cmp.Or(errEncode, errLetter, letter.UnmarshalBinary(encoded)); err != nil {
+		return err
+	}
+	if letter.Data == nil {
+		letter.Value = original.Value
+	}
+	return m.move(ctx, v, letter, m.Dead)
+}
+
+// Replay moves a dead letter to Queue.
+func (m *Mover) Replay(ctx context.Context, letter amqpjms.View) error {
+	replay, err := letter.CopyForResend(m.From.Peer, m.Queue, afresh(), time.Now())
+	if err != nil {
+		return err
+	}
+	return m.move(ctx, letter, replay, m.Queue)
+}
+
+func (m *Mover) move(ctx context.Context, v amqpjms.View, next *amqp.Message, to amqpjms.Destination) error {
+	if err := amqpjms.Send(ctx, m.senders[to], next); err != nil {
+		return err
+	}
+	return m.Receiver.AcceptMessage(context.WithoutCancel(ctx), v.Message)
+}
+
+// RetryBytes returns a delayed copy for queue. If there can be no retry, it returns a dead letter for dead.
+func RetryBytes(from amqpjms.Consumer, encoded []byte, received time.Time, queue, dead amqpjms.Destination, failure error) ([]byte, amqpjms.Destination, error) {
+	var raw amqpjms.RawMessage
+	err := raw.Parse(encoded)
+	v := from.ViewRaw(&raw, received)
+	if options := backoff(v); err == nil && options != nil {
+		var retry []byte
+		retry, err = v.AppendResend(nil, from.Peer, queue, options, time.Now())
+		if err == nil {
+			return retry, queue, nil
+		}
+	}
+	letter, err := from.AppendDeadLetter(nil, encoded, dead, errors.Join(failure, err), time.Now())
+	return letter, dead, err
+}
+
+// ReplayBytes returns the copy that replays a dead letter to queue.
+func ReplayBytes(peer amqpjms.Peer, letter amqpjms.View, queue amqpjms.Destination) ([]byte, error) {
+	return letter.AppendResend(nil, peer, queue, afresh(), time.Now())
+}

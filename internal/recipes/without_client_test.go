@@ -1,0 +1,185 @@
+package recipes
+
+import (
+	"context"
+	"errors"
+	"math"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/amqpjmstest"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+var errOutOfStock = errors.New("out of stock")
+
+// mover returns an open Mover on a connection of its own.
+func (s site) mover(t *testing.T, source, to, dead string) (_ *Mover, disconnect func() error) {
+	socket, err := s.broker.Options().DialContext(t.Context(), "tcp", "test")
+	require.NoError(t, err)
+	conn, err := amqp.NewConn(t.Context(), socket, nil)
+	require.NoError(t, err)
+	t.Cleanup(func() { conn.Close() })
+	m := &Mover{From: amqpjms.Consumer{Peer: amqpjms.Artemis(), Destination: queue(source)}, Queue: queue(to), Dead: queue(dead)}
+	open, err := m.From.Open(t.Context(), conn, 1, 1)
+	require.NoError(t, err)
+	m.Receiver = open.Receiver
+	session, err := conn.NewSession(t.Context(), nil)
+	require.NoError(t, err)
+	require.NoError(t, m.Open(t.Context(), session))
+	return m, conn.Close
+}
+
+// each calls handle for each message, until none has come for a minute.
+func (m *Mover) each(t *testing.T, handle func(amqpjms.View) error) {
+	for {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		received, err := m.Receiver.Receive(ctx, nil)
+		cancel()
+		if errors.Is(err, context.DeadlineExceeded) {
+			return
+		}
+		require.NoError(t, err)
+		require.NoError(t, handle(m.From.View(received, time.Now())))
+	}
+}
+
+// retryCases has the times of a message's deliveries in seconds, by its time to live.
+func retryCases() map[time.Duration][]float64 {
+	return map[time.Duration][]float64{0: {0, 1, 3, 7, 15}, 5 * time.Second: {0, 1, 3}}
+}
+
+func TestMoverRetriesAndReplays(t *testing.T) {
+	for ttl, want := range retryCases() {
+		synctest.Test(t, func(t *testing.T) {
+			s, start := newSite(t), time.Now()
+			s.send(t, "orders", "apples", ttl)
+			worker, disconnect := s.mover(t, "orders", "orders", "dead")
+			var seconds []float64
+			worker.each(t, func(v amqpjms.View) error {
+				seconds = append(seconds, time.Since(start).Seconds())
+				return worker.Retry(t.Context(), v, errOutOfStock)
+			})
+			require.NoError(t, disconnect())
+			assert.Equal(t, want, seconds)
+			require.Empty(t, s.texts(t, "orders"))
+			require.Equal(t, []string{"apples"}, s.texts(t, "dead"))
+			assert.Contains(t, text(s.broker.Messages(queue("dead"))[0].Property("DeadLetterReason")), "out of stock")
+
+			replayer, _ := s.mover(t, "dead", "orders", "parked")
+			replayer.each(t, func(v amqpjms.View) error { return replayer.Replay(t.Context(), v) })
+			require.Empty(t, s.texts(t, "dead"))
+			require.Equal(t, []string{"apples"}, s.texts(t, "orders"))
+			requireFresh(t, s.broker.Messages(queue("orders"))[0])
+		})
+	}
+}
+
+func requireFresh(t *testing.T, replayed amqpjms.View) {
+	t.Helper()
+	require.Equal(t, amqpjms.Persistent, replayed.DeliveryMode())
+	for name := range replayed.ApplicationProperties() {
+		require.Fail(t, "a property has stayed", name)
+	}
+}
+
+func TestBytesRetryAndReplay(t *testing.T) {
+	source := amqpjms.Consumer{Peer: amqpjms.Peer{Delay: amqpjms.DelayAbsolute}, Destination: queue("orders")}
+	for ttl, want := range retryCases() {
+		synctest.Test(t, func(t *testing.T) {
+			start, to := time.Now(), queue("orders")
+			encoded, err := EncodeRow(amqpjms.Producer{Destination: queue("all"), TimeToLive: ttl}, amqpjms.NewText("apples"))
+			var seconds []float64
+			var raw amqpjms.RawMessage
+			for to == queue("orders") {
+				require.NoError(t, errors.Join(err, raw.Parse(encoded)))
+				due, _ := source.ViewRaw(&raw, time.Now()).DeliveryTime()
+				time.Sleep(time.Until(time.UnixMilli(due)))
+				seconds = append(seconds, time.Since(start).Seconds())
+				encoded, to, err = RetryBytes(source, encoded, time.Now(), queue("orders"), queue("dead"), errOutOfStock)
+			}
+			require.NoError(t, errors.Join(err, raw.Parse(encoded)))
+			assert.Equal(t, want, seconds)
+			assert.Equal(t, queue("dead"), to)
+
+			encoded, err = ReplayBytes(source.Peer, source.ViewRaw(&raw, time.Now()), queue("orders"))
+			require.NoError(t, errors.Join(err, raw.Parse(encoded)))
+			requireFresh(t, source.ViewRaw(&raw, time.Now()))
+		})
+	}
+}
+
+func TestRetryBytesKeepsAMalformedMessage(t *testing.T) {
+	letter, to, err := RetryBytes(from("orders"), []byte("malformed"), time.Now(), queue("orders"), queue("dead"), errOutOfStock)
+	var raw amqpjms.RawMessage
+	require.NoError(t, errors.Join(err, raw.Parse(letter)))
+	body, err := from("dead").ViewRaw(&raw, time.Now()).Bytes()
+	require.NoError(t, err)
+	assert.Equal(t, []any{queue("dead"), "malformed"}, []any{to, string(body)})
+}
+
+func TestMoverDeadLettersAnyBody(t *testing.T) {
+	never := time.UnixMilli(math.MinInt64 + 1000)
+	for name, row := range map[string]struct {
+		sent *amqp.Message
+		body string
+	}{
+		"null":           {&amqp.Message{Value: amqp.Null{}}, "\x00\x53\x77\x40"},
+		"data and value": {&amqp.Message{Data: [][]byte{[]byte("a")}, Value: "a"}, "\x00\x53\x75\xa0\x01a\x00\x53\x77\xa1\x01a"},
+		"never expires":  {&amqp.Message{Properties: &amqp.MessageProperties{AbsoluteExpiryTime: &never}, Value: "a"}, "\x00\x53\x77\xa1\x01a"},
+		"relative delay": {&amqp.Message{Annotations: amqp.Annotations{amqpjms.AnnotationDeliveryDelay: 1000}, Value: "a"}, "\x00\x53\x77\xa1\x01a"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newSite(t)
+				worker, _ := s.mover(t, "orders", "orders", "dead")
+				worker.From.Peer.Product = amqpjms.RabbitMQ().Product // for which a letter without a body would be wrapped
+				s.sendBare(t, "orders", row.sent)
+				worker.each(t, func(v amqpjms.View) error { return worker.DeadLetter(t.Context(), v, errOutOfStock) })
+				letters := s.broker.Messages(queue("dead"))
+				require.Len(t, letters, 1)
+				var raw amqpjms.RawMessage
+				require.NoError(t, raw.Parse(letters[0].Encoded()))
+				assert.Equal(t, row.body, string(raw.Body))
+			})
+		})
+	}
+}
+
+func TestMoverKeepsTheOriginalIfItsCopyFails(t *testing.T) {
+	calls := map[string]func(context.Context, *Mover, amqpjms.View) error{
+		"Retry":      func(ctx context.Context, m *Mover, v amqpjms.View) error { return m.Retry(ctx, v, errOutOfStock) },
+		"DeadLetter": func(ctx context.Context, m *Mover, v amqpjms.View) error { return m.DeadLetter(ctx, v, errOutOfStock) },
+		"Replay":     func(ctx context.Context, m *Mover, v amqpjms.View) error { return m.Replay(ctx, v) },
+	}
+	faults := map[string]func(site, *Mover){
+		"refused":        func(s site, _ *Mover) { s.broker.Fail(queue("next"), amqpjmstest.Refusing) },
+		"full":           func(s site, _ *Mover) { s.broker.Fail(queue("next"), amqpjmstest.Full) },
+		"disconnected":   func(s site, _ *Mover) { s.broker.Cut() },
+		"cannot be made": func(_ site, m *Mover) { m.Queue, m.Dead = amqpjms.Destination{}, amqpjms.Destination{} },
+	}
+	for name, call := range calls {
+		for fault, cause := range faults {
+			t.Run(name+", "+fault, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					s := newSite(t)
+					s.send(t, "orders", "apples", 0)
+					worker, disconnect := s.mover(t, "orders", "next", "next")
+					m, err := worker.Receiver.Receive(t.Context(), nil)
+					require.NoError(t, err)
+					cause(s, worker)
+					synctest.Wait()
+					ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+					defer cancel()
+					require.Error(t, call(ctx, worker, worker.From.View(m, time.Now())))
+					_ = disconnect() // which fails after a cut
+					assert.Equal(t, []string{"apples"}, s.texts(t, "orders"))
+				})
+			})
+		}
+	}
+}

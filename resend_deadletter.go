@@ -1,0 +1,146 @@
+package amqpjms
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Properties of a dead letter.
+const (
+	propertyDeadLetterReason = "DeadLetterReason"
+	propertyDeadLetterSource = "DeadLetterSource"
+	propertyDeadLetterSentTo = "DeadLetterOriginalDestination"
+)
+
+// AppendDeadLetter appends to dst the dead letter for the encoded message msg, as a Client sends it to
+// [ConsumeOptions.DeadLetter]. c has the message's source, and the Peer of both that source and the dead-letter queue to.
+// That queue must not be the source, or the letter loops. [docs/resending.md] shows how to use the call with go-amqp.
+//
+// The letter has no expiration, delay, schedule or delivery count. It also loses what [View.AppendResend] removes, and
+// Artemis's last-value key. It gains these properties:
+//
+//	DeadLetterReason               up to 400 bytes of the reason's first paragraph, or "unknown" for nil
+//	DeadLetterSource               the name of c's Destination
+//	DeadLetterOriginalDestination  the name that the message was sent to, if that differs and the letter has room
+//
+// If msg is malformed, or has a value for which the peer would lose it or close the link, it becomes the body of a new
+// BytesMessage, created at the time now. Either way the letter can be larger than msg, and so exceed a size limit.
+//
+// AppendDeadLetter fails only if another argument is invalid, such as a destination without a name or address. It then
+// returns dst unchanged. dst may overlap msg.
+//
+// [docs/resending.md]: https://github.com/amqpjms/amqpjms/blob/HEAD/docs/resending.md#without-a-client
+func (c Consumer) AppendDeadLetter(dst, msg []byte, to Destination, reason error, now time.Time) ([]byte, error) {
+	if err := checkCopy(&c.Peer, to, now); err != nil {
+		return dst, err
+	}
+	why := "unknown"
+	if reason != nil {
+		why = summary(reason)
+	}
+	var m RawMessage
+	_ = m.Parse(msg) // a malformed message is wrapped, and does not say where it was sent
+	s := sending{to: to, now: now, forwarded: true}
+	isRefused := func(letter *RawMessage) bool {
+		return s.refusal(s.faultsOf(letter, &c.Peer, allRows), &c.Peer, hold{}) != nil
+	}
+	return c.appendAcceptedDeadLetter(dst, msg, to, why, c.ViewRaw(&m, now).sentToAt(&c.Peer), now, isRefused)
+}
+
+// appendAcceptedDeadLetter is like appendDeadLetter, but also wraps the original if the broker would refuse a value in the
+// copy. Wrapped or not, the copy is larger than the original, and can exceed the broker's size limit.
+func (c Consumer) appendAcceptedDeadLetter(dst, encoded []byte, to Destination, why, sentTo string, now time.Time, isRefused func(*RawMessage) bool) ([]byte, error) {
+	note := Entry{Name: propertyDeadLetterSentTo} // without a value, it removes that of an earlier dead letter
+	if sentTo != "" {
+		note.Value = sentTo
+	}
+	b, err := c.appendDeadLetter(dst, encoded, to, why, now, note)
+	var letter RawMessage
+	if err == nil && letter.Parse(b[len(dst):]) == nil && isRefused(&letter) {
+		return c.appendWrappedDeadLetter(dst, encoded, to, why, now)
+	}
+	return b, err
+}
+
+// appendDeadLetter appends the dead-letter copy of a message to dst, with more changes to its properties. A malformed
+// message becomes the data body of a new message, without those changes.
+func (c Consumer) appendDeadLetter(dst, encoded []byte, to Destination, why string, now time.Time, more ...Entry) ([]byte, error) {
+	var m RawMessage
+	err := m.Parse(encoded)
+	if err == nil {
+		h := m.traces().history(&c.Peer, false) | wasScheduled | wasRedirected | wasGivenUp
+		dst, err = m.appendRedirected(dst, m.timeless(c.NodeDefault, append(c.deadLetterNotes(why), more...)), c.Peer, to, h)
+	}
+	if !errors.As(err, new(*WireError)) {
+		return dst, err
+	}
+	return c.appendWrappedDeadLetter(dst, encoded, to, why, now)
+}
+
+// appendWrappedDeadLetter appends a dead letter whose data body is the whole message.
+func (c Consumer) appendWrappedDeadLetter(dst, encoded []byte, to Destination, why string, now time.Time) ([]byte, error) {
+	s, err := Producer{Peer: c.Peer, Destination: to}.Stamp(now, NewID())
+	if err != nil {
+		return dst, err
+	}
+	if mayOverwrite(dst, encoded) {
+		dst = slices.Clip(dst) // so that Append allocates
+	}
+	return Editor{}.Append(dst, s, &Message{Body: BytesBody(encoded), Properties: c.deadLetterNotes(why)})
+}
+
+// deadLetterNotes returns the properties that state a dead letter's reason and source.
+func (c Consumer) deadLetterNotes(why string) []Entry {
+	return []Entry{{propertyDeadLetterReason, why}, {propertyDeadLetterSource, cmp.Or(c.Destination.Name, c.Destination.Address)}}
+}
+
+// roomForSentTo is the most that a message can have besides its body, if its letter is to say where it was sent. Brokers
+// limit those sections without announcing it. The lowest limit is that of Service Bus, 32 KB for a property.
+// The name is part of those sections, so this also bounds what it adds to a letter.
+const roomForSentTo = 30_000
+
+// sentToAt returns a dead letter's DeadLetterOriginalDestination, or "" if it has none. The property is omitted if it may
+// push the letter over the broker's size limit. Classic would close the connection instead of refusing the copy, so there
+// the letter keeps clear of the default limit. A lower limit is not known here.
+func (v View) sentToAt(broker *Peer) string {
+	if broker.mayExceedHiddenLimit(len(v.Encoded()) + roomForSentTo) {
+		return ""
+	}
+	name := v.sentTo()
+	if broker.splitsCharacters() && modifiedCharacter([]byte(name)) != "" {
+		return "" // Classic's jms transformer would make the stored dead letter unreadable
+	}
+	return name
+}
+
+// sentTo returns the name to which an encoded message was sent, for its dead letter. It returns "" if that name is
+// unknown, malformed or the consumer's own, or if the letter may have no room for it.
+func (v View) sentTo() string {
+	if v.raw == nil || len(v.Encoded())-len(v.raw.Body) > roomForSentTo {
+		return ""
+	}
+	peer, own := v.from().peer, v.from().destination
+	to, _ := v.Destination() // zero if it is malformed
+	if field, _ := v.text(FieldTo); field.v == "" && peer.Product == productRabbitMQ {
+		to = v.rabbitRoute()
+	}
+	if to.Name == own.Name || peer.plainName(to) == peer.plainName(own) {
+		return ""
+	}
+	return to.Name
+}
+
+// rabbitRoute returns the exchange and key that RabbitMQ has noted. It returns zero for the default exchange, whose
+// key is the queue itself.
+func (v View) rabbitRoute() Destination {
+	exchange, _ := v.Annotation("x-exchange").Text()
+	key, err := v.Annotation("x-routing-key").Text()
+	if exchange.v == "" || err != nil {
+		return Destination{}
+	}
+	address := exchangesV2 + percentEncoded(exchange.v) + "/" + percentEncoded(key.v)
+	return v.from().peer.Destination(strings.TrimSuffix(address, "/"), Topic, Topic)
+}
