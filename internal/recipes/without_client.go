@@ -12,16 +12,6 @@ import (
 
 // This file has the retries, replays and dead letters of programs without a Client.
 
-// backoff returns the options of a message's next retry, after 1, 2, 4 or 8 seconds. It returns nil after the fourth retry.
-func backoff(v amqpjms.View) *amqpjms.ResendOptions {
-	retries, _ := v.Property("retries").Long() // 0 if the message has none
-	if retries < 0 || retries >= 4 {
-		return nil
-	}
-	count := []amqpjms.Entry{{Name: "retries", Value: retries + 1}}
-	return &amqpjms.ResendOptions{DeliveryDelay: time.Second << retries, Properties: count}
-}
-
 // afresh returns the options that replay a dead letter as a new attempt.
 func afresh() *amqpjms.ResendOptions {
 	return &amqpjms.ResendOptions{NoExpiration: true, Properties: []amqpjms.Entry{
@@ -68,28 +58,31 @@ func (m *Mover) Retry(ctx context.Context, v amqpjms.View, failure error) error 
 
 // DeadLetter moves a message to Dead.
 func (m *Mover) DeadLetter(ctx context.Context, v amqpjms.View, reason error) error {
-	original, letter := *v.Message, new(amqp.Message)
-	if original.Value == nil && original.Data == nil && original.Sequence == nil && !m.From.Peer.NoNullBody {
-		original.Value = amqp.Null{} // go-amqp drops a null body whenever it decodes one
-	}
-	encoded, errEncode := original.MarshalBinary()
+	letter := new(amqp.Message)
+	encoded, errEncode := m.restored(v.Message).MarshalBinary()
 	encoded, errLetter := m.From.AppendDeadLetter(nil, encoded, m.Dead, reason, time.Now())
 	if err := cmp.Or(errEncode, errLetter, letter.UnmarshalBinary(encoded)); err != nil {
 		return err
 	}
-	if letter.Data == nil {
-		letter.Value = original.Value
-	}
-	return m.move(ctx, v, letter, m.Dead)
+	return m.move(ctx, v, m.restored(letter), m.Dead)
 }
 
-// Replay moves a dead letter to Queue.
+// Replay moves a dead letter to Queue. If that is impossible, it parks the letter in Dead.
 func (m *Mover) Replay(ctx context.Context, letter amqpjms.View) error {
 	replay, err := letter.CopyForResend(m.From.Peer, m.Queue, afresh(), time.Now())
 	if err != nil {
-		return err
+		return m.DeadLetter(ctx, letter, err)
 	}
 	return m.move(ctx, letter, replay, m.Queue)
+}
+
+// restored adds what go-amqp drops when it decodes a message, such as a null body.
+func (m *Mover) restored(decoded *amqp.Message) *amqp.Message {
+	whole, err := amqpjms.Forwarder{To: m.From.Peer, NodeDefault: m.From.NodeDefault}.Forward(decoded, time.Now())
+	if err != nil {
+		return decoded // even a faulty message needs its dead letter
+	}
+	return whole
 }
 
 func (m *Mover) move(ctx context.Context, v amqpjms.View, next *amqp.Message, to amqpjms.Destination) error {

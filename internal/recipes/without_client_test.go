@@ -124,12 +124,17 @@ func TestRetryBytesKeepsAMalformedMessage(t *testing.T) {
 
 func TestMoverDeadLettersAnyBody(t *testing.T) {
 	never := time.UnixMilli(math.MinInt64 + 1000)
+	described := decodedBytes(t, "\x00\x53\x77\x00\xa3\x03a:b\x41")
+	described, err := amqpjms.Forwarder{}.Forward(described, time.Now()) // so that go-amqp writes the symbol
+	require.NoError(t, err)
 	for name, row := range map[string]struct {
 		sent *amqp.Message
 		body string
 	}{
 		"null":           {&amqp.Message{Value: amqp.Null{}}, "\x00\x53\x77\x40"},
 		"data and value": {&amqp.Message{Data: [][]byte{[]byte("a")}, Value: "a"}, "\x00\x53\x75\xa0\x01a\x00\x53\x77\xa1\x01a"},
+		"no bytes":       {withType("application/octet-stream", new(amqp.Message)), "\x00\x53\x75\xa0\x00"},
+		"described":      {described, "\x00\x53\x77\x00\xa3\x03a:b\x41"},
 		"never expires":  {&amqp.Message{Properties: &amqp.MessageProperties{AbsoluteExpiryTime: &never}, Value: "a"}, "\x00\x53\x77\xa1\x01a"},
 		"relative delay": {&amqp.Message{Annotations: amqp.Annotations{amqpjms.AnnotationDeliveryDelay: 1000}, Value: "a"}, "\x00\x53\x77\xa1\x01a"},
 	} {
@@ -148,6 +153,23 @@ func TestMoverDeadLettersAnyBody(t *testing.T) {
 			})
 		})
 	}
+}
+
+func decodedBytes(t *testing.T, encoded string) *amqp.Message {
+	m := new(amqp.Message)
+	require.NoError(t, m.UnmarshalBinary([]byte(encoded)))
+	return m
+}
+
+func TestMoverParksALetterThatItCannotReplay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		replayer, _ := s.mover(t, "dead", "orders", "parked")
+		s.sendBare(t, "dead", &amqp.Message{Data: [][]byte{[]byte("both")}, Value: "both"})
+		s.sendBare(t, "dead", &amqp.Message{Value: "next"})
+		replayer.each(t, func(v amqpjms.View) error { return replayer.Replay(t.Context(), v) })
+		assert.Equal(t, [][]string{nil, {"next"}, {"both"}}, [][]string{s.texts(t, "dead"), s.texts(t, "orders"), s.texts(t, "parked")})
+	})
 }
 
 func TestMoverKeepsTheOriginalIfItsCopyFails(t *testing.T) {
