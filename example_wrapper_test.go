@@ -49,6 +49,20 @@ func Subscribe(ctx context.Context, c *amqpjms.Client, from amqpjms.Consumer, o 
 // ConsumeOptions.Backoff, and the broker counts no failed delivery.
 func (d Delivery) Retry() { d.end(errors.New("the subscriber has asked for a retry")) }
 
+// CreateSubscription creates a durable subscription without consuming from it.
+func CreateSubscription(ctx context.Context, c *amqpjms.Client, from amqpjms.Consumer) error {
+	attached := errors.New("attached")
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	from.PreSettled = false                                                     // so that an existing backlog stays
+	o := &amqpjms.ConsumeOptions{Limit: 1, Attached: func() { stop(attached) }} // with a Limit, a stop is an error
+	err := c.Consume(ctx, from, o, func(context.Context, amqpjms.View) error { return attached })
+	if context.Cause(ctx) == attached {
+		return nil
+	}
+	return err
+}
+
 // A library turns Consume into a channel of messages with Ack and Nack.
 func Example_wrapper() {
 	broker := amqpjmstest.NewBroker()

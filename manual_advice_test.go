@@ -3,13 +3,22 @@
 package amqpjms_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/amqpjmstest"
+	"github.com/amqpjms/amqpjms/internal/golden"
+	"github.com/amqpjms/amqpjms/internal/testsize"
 	"github.com/stretchr/testify/require"
 )
 
@@ -114,4 +123,125 @@ func TestCarrierKeepsTheCaseOfOtherNames(t *testing.T) {
 	require.Empty(t, carrier{m}.Get("baggage"))
 	carrier{m}.Set("baggage", "user=7")
 	require.Equal(t, []amqpjms.Entry{own, {Name: "baggage", Value: "user=7"}}, m.Properties)
+}
+
+// messagesToDecode returns the recorded messages by name, and a body like those that Artemis truncates.
+func messagesToDecode(t *testing.T) map[string][]byte {
+	truncated, err := (&amqp.Message{
+		ApplicationProperties: map[string]any{"_AMQ_LARGE_COMPRESSED": true, "_AMQ_LARGE_SIZE": int64(300_000)},
+		Data:                  [][]byte{bytes.Repeat([]byte("a"), 775)},
+	}).MarshalBinary()
+	require.NoError(t, err)
+	messages := map[string][]byte{"truncated": truncated}
+	for dir, keys := range map[string][]golden.Key{
+		"qpid-jms-send": golden.SendKeys(), "qpid-jms-receive": golden.ReceiveKeys(), "encoders": golden.EncoderKeys(),
+		"hand": golden.HandKeys(), "service-bus": golden.ServiceBusKeys(), "go-programs": golden.ProgramKeys(), "nms": golden.NMSKeys(),
+		"other-protocols": golden.ProtocolKeys(), "classic-text": golden.ProtocolKeys(), "java-consumers": golden.CensusKeys(),
+	} {
+		for _, c := range golden.Read(t, "testdata/"+dir+"/*.txt", keys...) {
+			messages[dir+"/"+c.Name] = c.Wire()
+		}
+	}
+	return messages
+}
+
+// differingGetters returns the names of the getters whose value or failure differs between a View and a body.
+func differingGetters(v amqpjms.View, b amqpjms.Body) string {
+	result := func(value any, err error) string { return fmt.Sprintf("%#v %v", value, err != nil) }
+	differs := map[string]bool{
+		"Kind":    result(v.Kind()) != result(b.Kind(), nil),
+		"Text":    result(v.Text()) != result(b.Text()),
+		"Bytes":   result(v.Bytes()) != result(b.Bytes()),
+		"Map":     result(v.Map()) != result(b.Map()),
+		"Stream":  result(v.Stream()) != result(b.Stream()),
+		"Object":  result(v.Object()) != result(b.Object()),
+		"Payload": result(v.Payload()) != result(b.Payload()),
+	}
+	maps.DeleteFunc(differs, func(_ string, differs bool) bool { return !differs })
+	return strings.Join(slices.Sorted(maps.Keys(differs)), ", ")
+}
+
+// Parts returns a body as it has arrived, and Decode adds what only the View knows. If a getter of the View learns of
+// further damage, Decode must learn of it too.
+func TestDecodeReadsTheBodyOfTheView(t *testing.T) {
+	t.Parallel()
+	peers := []amqpjms.Peer{amqpjms.ActiveMQ(), {}, amqpjms.Artemis(), amqpjms.BrokerJ(), amqpjms.RabbitMQ(), amqpjms.RabbitMQ3(), amqpjms.ServiceBus()}
+	byParts, byDecode, refused := map[string]string{}, map[string]string{}, map[string]bool{}
+	for name, encoded := range messagesToDecode(t) {
+		var raw amqpjms.RawMessage
+		if raw.Parse(encoded) != nil {
+			continue
+		}
+		for _, peer := range peers[:testsize.Pick(1, len(peers))] {
+			from := amqpjms.Consumer{Peer: peer}
+			v := from.ViewRaw(&raw, time.Now())
+			_, m, errParts := v.Parts()
+			l, errDecode := Decode(encoded, from)
+			if errParts != nil {
+				require.Error(t, errDecode, name)
+				continue
+			}
+			if getters := differingGetters(v, m.Body); getters != "" {
+				byParts[name] = getters
+			}
+			if errDecode != nil {
+				refused[name] = true
+			} else if getters := differingGetters(v, l.Body); getters != "" {
+				byDecode[name] = getters
+			}
+		}
+	}
+	require.Equal(t, map[string]string{
+		"truncated":                   "Bytes, Payload",
+		"classic-text/json":           "Payload, Text",
+		"classic-text/text-data-body": "Payload, Text",
+	}, byParts)
+	require.Empty(t, byDecode)
+	require.Equal(t, map[string]bool{"truncated": true}, refused)
+}
+
+func TestLetterKeepsItsHeaderAndContentType(t *testing.T) {
+	const latin = "text/plain; charset=ISO-8859-1"
+	sent := Letter{Message: amqpjms.Message{Body: amqpjms.Body{ContentType: latin, Data: [][]byte{[]byte("caf\xe9")}}}}
+	encoded, err := sent.Send(amqpjms.Producer{Peer: amqpjms.ActiveMQ(), TimeToLive: time.Hour}, time.Now())
+	require.NoError(t, err)
+	got, err := Decode(encoded, amqpjms.Consumer{Peer: amqpjms.ActiveMQ()})
+	require.NoError(t, err)
+	require.Equal(t, []any{amqpjms.Persistent, amqpjms.Some[uint32](3_600_000), latin, sent.Body.Data},
+		[]any{got.Stamp.Header.Mode, got.Stamp.Header.TTL, got.Body.ContentType, got.Body.Data})
+}
+
+func TestCreateSubscription(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker := amqpjmstest.NewBroker()
+		defer broker.Close()
+		options := broker.Options()
+		options.ClientID = "billing"
+		client, err := amqpjms.Dial(t.Context(), "amqp://test", options)
+		require.NoError(t, err)
+		defer client.Close(context.Background())
+		news := amqpjms.Consumer{Destination: amqpjms.Topic.Named("news"), Subscription: "all", Durable: true}
+		withDeadline := func() context.Context {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			t.Cleanup(cancel)
+			return ctx
+		}
+
+		end := broker.Outage()
+		synctest.Wait()
+		require.NoError(t, client.Consume(withDeadline(), news, nil, func(context.Context, amqpjms.View) error { return nil }), "without a Limit")
+		err = CreateSubscription(withDeadline(), client, news)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.ErrorContains(t, err, "not connected")
+		end()
+
+		for _, preSettled := range []bool{false, false, true} { // the later calls meet a backlog
+			again := news
+			again.PreSettled = preSettled
+			require.NoError(t, CreateSubscription(withDeadline(), client, again))
+			_, err = client.Send(t.Context(), amqpjms.Producer{Destination: news.Destination}, amqpjms.NewText("a"))
+			require.NoError(t, err)
+		}
+		require.NoError(t, client.Consume(withDeadline(), news, &amqpjms.ConsumeOptions{Limit: 3}, func(context.Context, amqpjms.View) error { return nil }))
+	})
 }

@@ -217,4 +217,32 @@ func TestAdoptingDynamicReplyToOnClassic(t *testing.T) {
 	request := c.request()
 	require.NoError(t, s.writer().SetReplyTo(request, amqpjms.Queue.Named(c.replyTo)))
 	assert.False(t, c.isAnswered(t, request, plainReply, lossWait))
+
+	service := s.plainQueue(t, "java")
+	c = s.plainCall(t, service, "")
+	require.NoError(t, c.serves.Close(patiently(t)))
+	startApp(t, s.url()).serve(t, service.jms)
+	assert.False(t, c.isAnswered(t, c.request(), nil, lossWait), "Qpid JMS's reply to a reply-to without its kind")
+}
+
+// A reply from Prepare is persistent, and states its kind. One from NewReply fares as a plain one does.
+func TestAdoptingReplyStaysPlain(t *testing.T) {
+	t.Parallel()
+	t.Run("in Broker-J's memory store", func(t *testing.T) {
+		s := brokerJ().site(t)
+		c := s.plainCall(t, s.plainQueue(t, "service"), s.plainQueue(t, "replies").source)
+		assert.True(t, c.isAnswered(t, c.request(), adoptedReply, patience))
+		assert.Error(t, c.answers.Send(patiently(t), must(guidesReply(c.from, c.request())), nil))
+	})
+	t.Run("at a forwarder on Artemis", func(t *testing.T) {
+		s := installedArtemis().site(t)
+		q, request := s.plainQueue(t, "forwarded"), &amqp.Message{Value: "apples"}
+		require.NoError(t, s.writer().SetReplyTo(request, amqpjms.Topic.Named("answers")))
+		r := s.plainReceiver(t, q.source)
+		for i, respond := range []responder{guidesReply, adoptedReply} {
+			reply := must(respond(amqpjms.Consumer{Peer: s.broker.peer}, request))
+			reply.Properties.To = &q.address
+			assertArrives(t, i == 1, s.plainSender(t, ""), reply, r)
+		}
+	})
 }

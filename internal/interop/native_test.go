@@ -78,6 +78,7 @@ func TestNative(t *testing.T) {
 		{"Java requests", "core jms qpid", nativePair.javaRequests},
 		{"reply selector", "core jms qpid", nativePair.replySelector},
 		{"compressed", "core", nativePair.compressed},
+		{"Envelope", "core", nativePair.envelopeFromCore},
 		{"duplicate id", "core", nativePair.duplicateID},
 		{"scheduled again", "default jms", nativePair.scheduledAgain},
 		{"scheduler moves expiration", "jms", nativePair.schedulerMovesExpiration},

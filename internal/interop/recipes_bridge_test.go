@@ -41,3 +41,30 @@ func TestBridgeFromServiceBusSurvivesRestart(t *testing.T) {
 	server.restart(t)
 	assert.Equal(t, []string{"from Service Bus"}, s.service(t).takeTexts(t, q))
 }
+
+// A quorum queue stores a message without a delivery mode, but delivers it as non-persistent.
+func TestBridgeFromQuorumQueueSurvivesRestart(t *testing.T) {
+	t.Parallel()
+	b := installedActiveMQ()
+	server, source := b.own(t), installedRabbitMQ().site(t)
+	target := b.dial(t, server.hostPort)
+	q, near, far := source.typed(t, "queue", "quorum"), source.service(t), target.service(t)
+
+	source.basic091(t, q.destination.Name, "{}", "by Resend")
+	require.NoError(t, near.Consume(patiently(t), q.consumer(), &amqpjms.ConsumeOptions{Limit: 1}, func(ctx context.Context, v amqpjms.View) error {
+		return far.Resend(ctx, q.destination, v, nil)
+	}))
+	source.basic091(t, q.destination.Name, "{}", "by Bridge")
+	ctx, stop := context.WithCancel(patiently(t))
+	go func() {
+		defer stop()
+		assert.Eventually(t, func() bool { return far.Status().Sent == 2 }, patience, time.Millisecond)
+	}()
+	require.NoError(t, recipes.Bridge(ctx, near.Client, far.Client, q.destination, amqpjms.Queue.Named("dead")))
+
+	far.close(t)
+	server.restart(t)
+	in := b.dial(t, server.hostPort).open(t, q)
+	assert.Equal(t, "by Bridge", string(in.next(t).GetData()))
+	assert.Nil(t, in.take(t, lossWait).Message)
+}

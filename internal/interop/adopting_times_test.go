@@ -1,0 +1,181 @@
+//go:build interop
+
+package interop
+
+import (
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// This file compares three ways to send a working program's message. With ForJMS it must fare as it does without any call,
+// whereas the times and the address that Complete adds can lose it.
+
+// A sendStep is what a program does to a message before it sends it.
+type sendStep func(*amqp.Message) *amqp.Message
+
+// requireOnlyCompleteLoses runs a scenario once for each way to send. The scenario reports whether its message has arrived,
+// and gets the time to wait for it.
+func (s *site) requireOnlyCompleteLoses(t *testing.T, p amqpjms.Producer, arrives func(t *testing.T, s *site, step sendStep, wait time.Duration) bool) {
+	p.Peer, p.Mode = s.broker.peer, amqpjms.NonPersistent
+	for name, step := range map[string]sendStep{
+		"plain":  func(m *amqp.Message) *amqp.Message { return m },
+		"ForJMS": s.forJMS,
+		"Complete": func(m *amqp.Message) *amqp.Message {
+			must(p.Complete(m, time.Now()))
+			return m
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			want := name != "Complete"
+			own := &site{client: s.client, app: s.app, name: s.name + name}
+			assert.Equal(t, want, arrives(t, own, step, waitFor(want)))
+		})
+	}
+}
+
+func (s *site) reachesJMS(t *testing.T, from value, wait time.Duration) bool {
+	got, err := s.app.do(t, command{Op: "receive", Destination: &from, Timeout: ptr(wait.Milliseconds())})
+	return err == nil && got.Message != nil
+}
+
+func livingFor(ttl time.Duration) *amqp.Message {
+	return &amqp.Message{Header: &amqp.MessageHeader{Durable: true, Priority: 4, TTL: ttl}, Value: "hi"}
+}
+
+func TestAdoptingTimesOnRabbitMQ(t *testing.T) {
+	t.Parallel()
+	s := installedRabbitMQ().site(t)
+	s.app = startApp(t, s.url())
+	t.Run("a ttl as the delay in a waiting queue", func(t *testing.T) {
+		s.requireOnlyCompleteLoses(t, amqpjms.Producer{}, func(t *testing.T, s *site, step sendStep, wait time.Duration) bool {
+			waiting, q := s.withDeadLetters(t, s.name+"-waiting", "classic")
+			s.transmit(t, waiting.destination, step(livingFor(200*time.Millisecond)))
+			time.Sleep(300 * time.Millisecond)
+			return s.reachesJMS(t, q.jms, wait)
+		})
+	})
+	t.Run("an expiry time alone", func(t *testing.T) {
+		s.requireOnlyCompleteLoses(t, amqpjms.Producer{}, func(t *testing.T, s *site, step sendStep, wait time.Duration) bool {
+			q := s.node(t, "late")
+			s.transmit(t, q.destination, step(&amqp.Message{Properties: &amqp.MessageProperties{AbsoluteExpiryTime: ptr(time.Now())}, Value: "hi"}))
+			time.Sleep(100 * time.Millisecond)
+			return s.open(t, q).take(t, wait).Message != nil
+		})
+	})
+}
+
+func TestAdoptingTimesOnClassic(t *testing.T) {
+	t.Parallel()
+	b := schedulingActiveMQ()
+	s := &site{client: b.dial(t, b.own(t).hostPort), name: "times"} // no other test may use its ActiveMQ.DLQ
+	s.app = startApp(t, s.url())
+	t.Run("an expired message in the dead-letter queue", func(t *testing.T) {
+		s.requireOnlyCompleteLoses(t, amqpjms.Producer{}, func(t *testing.T, s *site, step sendStep, wait time.Duration) bool {
+			q, dead := s.withDeadLetters(t, s.name+"-expiring", "")
+			s.transmit(t, q.destination, step(livingFor(200*time.Millisecond)))
+			time.Sleep(300 * time.Millisecond)
+			require.Nil(t, s.open(t, q).take(t, lossWait).Message, "a consumer makes the broker notice the expiry")
+			return s.reachesJMS(t, dead.jms, wait)
+		})
+	})
+	t.Run("a repeat after the ttl", func(t *testing.T) {
+		s.requireOnlyCompleteLoses(t, amqpjms.Producer{}, func(t *testing.T, s *site, step sendStep, wait time.Duration) bool {
+			const ttl, period = 3 * time.Second, 5 * time.Second
+			q, m := s.node(t, "repeats"), livingFor(ttl)
+			m.ApplicationProperties = map[string]any{"AMQ_SCHEDULED_REPEAT": int32(1), "AMQ_SCHEDULED_PERIOD": period.Milliseconds()}
+			s.transmit(t, q.destination, step(m))
+			return s.reachesJMS(t, q.jms, period+wait) && s.reachesJMS(t, q.jms, period+wait) // the first copy also waits for a period
+		})
+	})
+}
+
+func TestAdoptingTimestampOnClassic(t *testing.T) {
+	t.Parallel()
+	s := &site{name: "stamped", client: classicWith(t, `<!-- inside <plugins> --><timeStampingBrokerPlugin zeroExpirationOverride="200"/>
+<!-- inside <transportConnectors> --><transportConnector uri="amqp://0.0.0.0:5672?transport.transformer=jms"/>`).client}
+	s.requireOnlyCompleteLoses(t, amqpjms.Producer{}, func(t *testing.T, s *site, step sendStep, wait time.Duration) bool {
+		q := s.node(t, "orders")
+		s.transmit(t, q.destination, step(&amqp.Message{Value: "hi"}))
+		time.Sleep(300 * time.Millisecond)
+		return s.open(t, q).take(t, wait).Message != nil
+	})
+}
+
+// A message to an exchange has the empty routing key, unless its To is set.
+func TestAdoptingEmptyKeyOnBrokerJ(t *testing.T) {
+	t.Parallel()
+	b := installedBrokerJ()
+	s := &site{client: b.dial(t, b.own(t).hostPort), name: "keys"}
+	r, exchange := s.plainReceiver(t, "amq.direct/"), s.plainSender(t, "amq.direct")
+	s.requireOnlyCompleteLoses(t, amqpjms.Producer{Destination: amqpjms.Topic.Named("amq.direct")}, func(t *testing.T, _ *site, step sendStep, wait time.Duration) bool {
+		require.NoError(t, exchange.Send(patiently(t), step(&amqp.Message{Value: "hi"}), nil))
+		return takePlain(t, r, wait) != nil
+	})
+}
+
+// A forwarder that only deletes the kind makes a topic of a new name. Both of the manual's ways avoid that.
+func TestAdoptingForwarderToANewName(t *testing.T) {
+	t.Parallel()
+	s := installedArtemis().site(t)
+	for name, pass := range map[string]func(*amqp.Message, amqpjms.Destination) *amqp.Message{
+		"deleted": func(m *amqp.Message, _ amqpjms.Destination) *amqp.Message {
+			delete(m.Annotations, amqpjms.AnnotationDestination)
+			return m
+		},
+		"set": func(m *amqp.Message, to amqpjms.Destination) *amqp.Message {
+			m.Annotations[amqpjms.AnnotationDestination] = to.Kind.Annotation()
+			return m
+		},
+		"copied": func(m *amqp.Message, to amqpjms.Destination) *amqp.Message {
+			return must(amqpjms.Consumer{Peer: s.broker.peer}.View(m, time.Now()).CopyForResend(s.broker.peer, to, nil, time.Now()))
+		},
+	} {
+		q, m := s.node(t, name), s.prepared(t, amqpjms.Topic.Named("news"), text("hi"))
+		m.Properties.To = &q.destination.Name
+		require.NoError(t, s.plainSender(t, "").Send(patiently(t), pass(m, q.destination), nil))
+		want := name != "deleted"
+		assert.Equal(t, want, takePlain(t, s.plainReceiver(t, q.destination.Name), waitFor(want)) != nil, name)
+	}
+}
+
+// Here only Complete helps by itself, so a program that moves to ForJMS must mark the data.
+func TestAdoptingCompressedText(t *testing.T) {
+	t.Parallel()
+	on(t, func(t *testing.T, s *site) {
+		s.app = startApp(t, s.url())
+		for name, mark := range map[string]func(*amqp.Message){
+			"unmarked": func(*amqp.Message) {},
+			"Complete": func(m *amqp.Message) { must(amqpjms.Producer{Peer: s.broker.peer}.Complete(m, time.Now())) },
+			"annotated": func(m *amqp.Message) {
+				m.Annotations = amqp.Annotations{amqpjms.AnnotationMessageKind: int8(amqpjms.BytesMessage)}
+			},
+			"retyped": func(m *amqp.Message) { m.Properties.ContentType = ptr("application/octet-stream") },
+		} {
+			q, m := s.node(t, name), amqp.NewMessage(gzipped("[1]"))
+			m.Properties = &amqp.MessageProperties{ContentType: ptr("application/json"), ContentEncoding: ptr("gzip")}
+			mark(m)
+			s.transmit(t, q.destination, s.forJMS(m))
+			got, err := s.app.do(t, command{Op: "receive", Destination: &q.jms})
+			isWhole := err == nil && got.Message != nil && got.Message.Body.String() == jms(m.GetData()).String()
+			assert.Equal(t, name != "unmarked", isWhole, name)
+		}
+	}, installed()...)
+}
+
+// A user of SendCompleted, and of a client that adds a durable header only if there is none, must set that header.
+func TestAdoptingHeaderSurvivesRestart(t *testing.T) {
+	t.Parallel()
+	b := installedRabbitMQ()
+	server := b.own(t)
+	s := &site{client: b.dial(t, server.hostPort), name: "restart"}
+	q := s.node(t, "orders")
+	s.transmit(t, q.destination, s.forJMS(&amqp.Message{Value: "without a header"}))
+	s.transmit(t, q.destination, s.forJMS(livingFor(time.Hour)))
+	server.restart(t)
+	assert.Equal(t, []string{"hi"}, s.service(t).takeTexts(t, q))
+}
