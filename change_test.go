@@ -501,6 +501,8 @@ func TestChangeFieldValues(t *testing.T) {
 		{int64(0), results{times: `40`}},
 		{uint32(0), results{sequence: `43`}},
 		{int32(7), results{sequence: `52 07`}},
+		{uint32(1<<31 + 1), results{sequence: `70 80000001`}},
+		{int32(-1), results{sequence: `70 ffffffff`}},
 		{RawValue("\xa1\x01a"), results{ids: `a1 01 "a"`, text: `a1 01 "a"`}},
 		{RawValue("\xa3\x01a"), results{symbol: `a3 01 "a"`}},
 		{RawValue("\xa0\x01\xff"), results{ids: `a0 01 ff`, user: `a0 01 ff`}},
@@ -538,6 +540,7 @@ func TestChangeFields(t *testing.T) {
 		{"adds the section", Change{Fields: fieldChanges{FieldTo: "q"}}, `00 53 72 c1 01 00 00 53 74 c1 01 00` + body,
 			`00 53 72 c1 01 00 00 53 73 c0 06 03 40 40 a1 01 "q" 00 53 74 c1 01 00` + body},
 		{"other fields keep their encoding", Change{Fields: fieldChanges{FieldUserID: "u"}}, long, `00 53 73 c0 0b 02 b1 00000002 "id" a0 01 "u"`},
+		{"an earlier field changes, and the last does not", Change{Fields: fieldChanges{FieldUserID: "u", FieldTo: nil}}, long, `00 53 73 c0 0b 02 b1 00000002 "id" a0 01 "u"`},
 		{"no change keeps the section", Change{Fields: fieldChanges{FieldTo: nil, FieldSubject: nil}}, long, long},
 		{"removes an empty section", Change{Fields: fieldChanges{FieldMessageID: nil}}, long + body, body},
 		{"an empty map does not parse the section", Change{Fields: fieldChanges{}}, `00 53 73 c0 02 01 3f`, `00 53 73 c0 02 01 3f`},
@@ -574,6 +577,7 @@ func TestChangeFieldErrors(t *testing.T) {
 		{fieldChanges{FieldTo: RawValue("\xa1\x00\x40")}, ``, `to of type RawValue: byte 2: unexpected trailing data (1 byte)`},
 		{fieldChanges{FieldCreationTime: time.Unix(1<<61, 0)}, ``, `creation-time ` + time.Unix(1<<61, 0).String() + `: overflows int64 milliseconds`},
 		{fieldChanges{FieldGroupID: 1, FieldSubject: 1, FieldReplyTo: 1}, ``, `subject of type int: want a string, a RawValue or nil`},
+		{fieldChanges{13: nil}, ``, `field PropertiesField(13): not in the properties section`},
 		{fieldChanges{FieldTo: 1, 13: nil, 14: nil}, ``, `field PropertiesField(14): not in the properties section`},
 		{fieldChanges{FieldTo: "q"}, `00 53 70 45 00 53 73 c0 03 01 a1 05`, `message-id at byte 12: unexpected EOF`},
 		{fieldChanges{FieldMessageID: nil}, `00 53 73 c0 03 02 40 3f`, `user-id at byte 7: invalid format code 0x3f`},
@@ -586,6 +590,16 @@ func TestChangeFieldErrors(t *testing.T) {
 			require.Empty(t, got)
 			require.True(t, bytes.Equal(encoded(t, row.msg), msg), row.err)
 		}
+	}
+}
+
+func TestChangeFieldsHideNoOtherError(t *testing.T) {
+	bad := []Entry{{"x-opt-a", struct{}{}}}
+	for name, c := range map[string]Change{"delivery-annotations": {DeliveryAnnotations: bad}, "message-annotations": {Annotations: bad}, "application-properties": {ApplicationProperties: bad}} {
+		c.Fields = fieldChanges{FieldTo: "q"}
+		got, err := c.AppendTo([]byte("had"), parseRaw(t, encodedText("a")))
+		require.ErrorContains(t, err, name+` "x-opt-a"`)
+		require.Equal(t, "had", string(got))
 	}
 }
 

@@ -45,6 +45,7 @@ func (b *Broker) start(there net.Conn) {
 	c := &connection{broker: b, socket: there, number: b.connections, out: make(chan []byte, 1000), links: map[*protocol.Link]*link{}, transactions: map[string]*transaction{}}
 	c.protocol = protocol.NewConn(c, c.write)
 	c.protocol.FirstDelivery = b.FirstDelivery
+	c.protocol.CountBySession = b.Node != nil // whose clients include Qpid JMS
 	b.connections++
 	b.logins = append(b.logins, Login{Connection: c.number})
 	b.live = append(b.live, c)

@@ -70,6 +70,7 @@ type command struct {
 	Consumer          string `json:"consumer,omitempty"`
 	Selector          string `json:"selector,omitempty"`
 	NoLocal           bool   `json:"noLocal,omitempty"`
+	FailOn            string `json:"failOn,omitempty"`
 	Subscription      string `json:"subscription,omitempty"`
 	Durable           bool   `json:"durable,omitempty"`
 	Shared            bool   `json:"shared,omitempty"`

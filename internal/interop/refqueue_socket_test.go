@@ -16,8 +16,12 @@ import (
 
 // serveReferenceQueue serves a new queue on 127.0.0.1 until the test ends, and returns the port.
 func serveReferenceQueue(t testing.TB, o refqueue.Options) int {
+	return serveNode(t, referenceNode{t, refqueue.New(o)})
+}
+
+func serveNode(t testing.TB, node amqptest.Node) int {
 	b := &amqptest.Broker{
-		Node:  referenceNode{t, refqueue.New(o)},
+		Node:  node,
 		Greet: func(amqptest.Login) amqptest.Greeting { return amqptest.Greeting{Offers: "DELAYED_DELIVERY"} },
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")

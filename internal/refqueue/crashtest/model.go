@@ -27,7 +27,8 @@ func Options(queue string, shared bool) refqueue.Options {
 		return refqueue.Options{KeepsExpired: true}
 	}
 	return refqueue.Options{Groups: amqpjms.GroupArguments{Header: amqpjms.GroupIDHeader, Shared: shared}, Ungrouped: true,
-		Priorities: true, LastValueKey: "article", DeliveryLimit: deliveryLimit}
+		Priorities: true, LastValueKey: "article", DeliveryLimit: deliveryLimit,
+		RejectsUndeliverable: true, DeadLetter: func([]byte) {}} // the store moves the dead letters
 }
 
 // A Broker has the two queues on a store. Commit and Flush each write one batch, and sent messages and dead letters

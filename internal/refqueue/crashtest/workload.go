@@ -215,10 +215,11 @@ func (w *workload) settle(c *consumer, tx *transaction) error {
 func (w *workload) end(m *Message, outcome amqpjms.Outcome) {
 	delete(w.holders, m)
 	failed := outcome == amqpjms.ModifiedFailed || outcome == amqpjms.ModifiedUndeliverableHere
+	leavesGroup := outcome == amqpjms.ModifiedUndeliverableHere && m.Group != ""
 	switch {
 	case outcome == amqpjms.Accepted:
 		w.remove(m)
-	case outcome == amqpjms.Rejected || failed && m.Failures+1 == deliveryLimit:
+	case outcome == amqpjms.Rejected || leavesGroup || failed && m.Failures+1 == deliveryLimit:
 		removed := w.remove(m) // unless it has expired or was replaced
 		if removed {
 			m.Failures = 0

@@ -25,7 +25,10 @@ import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.io.Serializable;
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.Enumeration;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import org.apache.qpid.jms.JmsConnectionFactory;
@@ -52,6 +55,8 @@ import org.apache.qpid.jms.JmsConnectionFactory;
  *                        answer: {}; the consumer stays open
  * receive                fields: "consumer", or "destination", "selector", "ack" for a temporary consumer; "timeout", "then"
  *                        answer: "message", or null
+ * browse                 fields: "destination"
+ *                        answer: "replies": the texts that a QueueBrowser shows
  * reply                  fields: "destination", "selector", "ack", "timeout", "passCorrelationID", and a message (below)
  *                        answer: "request", or null; "observed": the reply after send
  * serve                  fields: those of "subscribe"
@@ -71,6 +76,7 @@ import org.apache.qpid.jms.JmsConnectionFactory;
  * <li>"ack": "auto" (default), "client" or "transacted": the mode of the consumer's own session.
  * <li>"then": the next step after receiving a message: "acknowledge" (default of "client"), "recover", "commit" (default of
  * "transacted"), "rollback", or "nothing".
+ * <li>"failOn": a text for which "then" is "recover".
  * <li>"timeout": milliseconds to wait for a message; 0 does not wait; default 10000.
  * <li>"reply" sends to the request's JMSReplyTo. Its correlation id is the request's JMSMessageID, or with "passCorrelationID"
  * the request's JMSCorrelationID. In "auto" mode, receiving acknowledges the request.
@@ -151,6 +157,7 @@ public final class JmsApp {
             case "unsubscribe" -> unsubscribe(command.path("consumer").asText());
             case "delete-subscription" -> deleteSubscription(command.path("subscription").asText());
             case "receive" -> answer.set("message", receive(command));
+            case "browse" -> answer.set("replies", json.valueToTree(browse(command)));
             case "reply" -> reply(command, answer);
             case "serve" -> serve(command);
             case "request" -> answer.set("replies", json.valueToTree(request(command)));
@@ -393,6 +400,18 @@ public final class JmsApp {
         }
     }
 
+    private List<String> browse(JsonNode command) throws JMSException {
+        try (Session session = session(Session.AUTO_ACKNOWLEDGE)) {
+            step = "browse";
+            List<String> texts = new ArrayList<>();
+            Enumeration<?> messages = session.createBrowser(session.createQueue(command.path("destination").path("name").asText())).getEnumeration();
+            while (messages.hasMoreElements()) {
+                texts.add(((TextMessage) messages.nextElement()).getText());
+            }
+            return texts;
+        }
+    }
+
     private JsonNode receive(Subscription s, JsonNode command) throws JMSException {
         Message m = next(s, command);
         if (m == null) {
@@ -407,6 +426,9 @@ public final class JmsApp {
             case Session.SESSION_TRANSACTED -> "commit";
             default -> "nothing";
         });
+        if (m instanceof TextMessage text && command.has("failOn") && command.get("failOn").asText().equals(text.getText())) {
+            then = "recover";
+        }
         step = then;
         switch (then) {
             case "acknowledge" -> m.acknowledge();

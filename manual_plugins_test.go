@@ -1,0 +1,321 @@
+// Tests of the plugins that docs/broker-authors.md and docs/delivery-time.md say to copy. Each compares a whole result.
+
+package amqpjms_test
+
+import (
+	"math"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/require"
+)
+
+const arrival = 1_800_000_000_000 // of every message, in milliseconds
+
+func afterArrival(d time.Duration) *time.Time {
+	at := time.UnixMilli(arrival).Add(d)
+	return &at
+}
+
+// An edit changes a test's message.
+type edit func(*amqp.Message)
+
+// fullMessage returns a message with something in each section, after some edits.
+func fullMessage(edits ...[]edit) *amqp.Message {
+	to, subject, group := "in", "order", "g"
+	m := &amqp.Message{
+		Header:                &amqp.MessageHeader{Durable: true, Priority: 7, FirstAcquirer: true, DeliveryCount: 2},
+		DeliveryAnnotations:   amqp.Annotations{"x-opt-hop": "1"},
+		Annotations:           amqp.Annotations{"x-opt-via": "gateway"},
+		Properties:            &amqp.MessageProperties{MessageID: "ID:1", UserID: []byte("bob"), To: &to, Subject: &subject, GroupID: &group, CreationTime: afterArrival(0)},
+		ApplicationProperties: map[string]any{"region": "north", "_AMQ_DUPL_ID": "1"},
+		Value:                 "hi",
+		Footer:                amqp.Annotations{"x-opt-sum": "1"},
+	}
+	for _, list := range edits {
+		for _, e := range list {
+			e(m)
+		}
+	}
+	return m
+}
+
+func ttlOf(d time.Duration) edit { return func(m *amqp.Message) { m.Header.TTL = d } }
+func expiryAt(at *time.Time) edit {
+	return func(m *amqp.Message) { m.Properties.AbsoluteExpiryTime = at }
+}
+func expiryIn(d time.Duration) edit         { return expiryAt(afterArrival(d)) }
+func createdAt(at *time.Time) edit          { return func(m *amqp.Message) { m.Properties.CreationTime = at } }
+func sentTo(address string) edit            { return func(m *amqp.Message) { m.Properties.To = &address } }
+func repliesTo(address string) edit         { return func(m *amqp.Message) { m.Properties.ReplyTo = &address } }
+func withHeader(h *amqp.MessageHeader) edit { return func(m *amqp.Message) { m.Header = h } }
+func withData(data string) edit {
+	return func(m *amqp.Message) { m.Value, m.Data = nil, [][]byte{[]byte(data)} }
+}
+
+// annotated and withProperty set an entry, or remove it if the value is nil.
+func annotated(name string, value any) edit {
+	return func(m *amqp.Message) {
+		m.Annotations[name] = value
+		if value == nil {
+			delete(m.Annotations, name)
+		}
+	}
+}
+
+func withProperty(name string, value any) edit {
+	return func(m *amqp.Message) {
+		m.ApplicationProperties[name] = value
+		if value == nil {
+			delete(m.ApplicationProperties, name)
+		}
+	}
+}
+
+func compressedFrom(size int64) edit {
+	return func(m *amqp.Message) {
+		m.ApplicationProperties["_AMQ_LARGE_COMPRESSED"], m.ApplicationProperties["_AMQ_LARGE_SIZE"] = true, size
+	}
+}
+
+func unmarked(m *amqp.Message) {
+	delete(m.ApplicationProperties, "_AMQ_LARGE_COMPRESSED")
+	delete(m.ApplicationProperties, "_AMQ_LARGE_SIZE")
+}
+
+func fromMillis(ms int64) *time.Time {
+	at := time.UnixMilli(ms)
+	return &at
+}
+
+// A pluginCase has the edits that make its input from fullMessage, and the only changes that the plugin may make.
+type pluginCase struct {
+	name      string
+	in, wants []edit
+	err       string
+}
+
+func runPlugin(t *testing.T, plugin func(*amqpjms.RawMessage) ([]byte, error), cases ...pluginCase) {
+	t.Helper()
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) {
+			encoded, err := fullMessage(c.in).MarshalBinary()
+			require.NoError(t, err)
+			before := string(encoded)
+			var raw amqpjms.RawMessage
+			require.NoError(t, raw.Parse(encoded))
+			result, err := plugin(&raw)
+			require.Equal(t, before, string(encoded), "the input")
+			if c.err != "" {
+				require.ErrorContains(t, err, c.err)
+				require.Empty(t, result)
+				return
+			}
+			require.NoError(t, err)
+
+			var got, want amqp.Message
+			encoded, err = fullMessage(c.in, c.wants).MarshalBinary()
+			require.NoError(t, err)
+			require.NoError(t, want.UnmarshalBinary(encoded))
+			require.NoError(t, got.UnmarshalBinary(result))
+			require.Equal(t, want, got)
+			require.NoError(t, raw.Parse(result))
+			require.Equal(t, want.Header != nil, raw.Header.Mode != amqpjms.ModeUnset, "an explicit durable field")
+		})
+	}
+}
+
+type edits = []edit
+
+// runOnMalformed requires an error for a message whose field has the wrong type.
+func runOnMalformed(t *testing.T, plugin func(*amqpjms.RawMessage) ([]byte, error), fields ...amqpjms.PropertiesField) {
+	t.Helper()
+	for _, f := range fields {
+		var raw amqpjms.RawMessage
+		n := byte(f) + 1
+		require.NoError(t, raw.Parse([]byte("\x00\x53\x73\xc0"+string([]byte{n + 1, n})+strings.Repeat("\x40", int(f))+"\x41\x00\x53\x77\x40")))
+		_, err := plugin(&raw)
+		require.ErrorContains(t, err, f.String())
+	}
+}
+
+func TestLimitTTL(t *testing.T) {
+	const hour, minute, millis, early = time.Hour, time.Minute, int64(3_600_000), "would expire before it is due"
+	limited, old := edits{ttlOf(hour)}, createdAt(afterArrival(-2*hour))
+	plugin := func(raw *amqpjms.RawMessage) ([]byte, error) { return limitTTL(raw, uint32(millis), *afterArrival(0)) }
+	runPlugin(t, plugin,
+		pluginCase{name: "no expiry", wants: limited},
+		pluginCase{name: "no header", in: edits{withHeader(nil)}, wants: edits{withHeader(&amqp.MessageHeader{Priority: 4, TTL: hour})}},
+		pluginCase{name: "shorter", in: edits{ttlOf(minute), expiryIn(minute)}},
+		pluginCase{name: "longer", in: edits{ttlOf(2 * hour), expiryIn(hour + time.Millisecond)}, wants: edits{ttlOf(hour), expiryIn(hour)}},
+		pluginCase{name: "a short ttl alone", in: edits{ttlOf(minute)}},
+		pluginCase{name: "a long ttl alone", in: edits{ttlOf(2 * hour)}, wants: limited},
+		pluginCase{name: "a ttl as a delay", in: edits{ttlOf(time.Second), expiryIn(30 * minute)}},
+		pluginCase{name: "an expiry time alone", in: edits{expiryIn(minute)}, wants: limited},
+		pluginCase{name: "expired", in: edits{ttlOf(minute), expiryIn(-minute)}},
+		pluginCase{name: "an expiry of 0", in: edits{expiryAt(fromMillis(0))}, wants: edits{ttlOf(hour), expiryIn(hour)}},
+		pluginCase{name: "the largest time to live", in: edits{expiryAt(fromMillis(math.MinInt64 + arrival))}, wants: edits{ttlOf(hour), expiryIn(hour)}},
+		pluginCase{name: "Classic's property", in: edits{withProperty("JMSExpiration", int64(math.MaxInt64))}, wants: edits{ttlOf(hour), withProperty("JMSExpiration", nil)}},
+		pluginCase{name: "due just in time", in: edits{annotated(amqpjms.AnnotationDeliveryTime, arrival+millis-1)}, wants: limited},
+		pluginCase{name: "due long ago", in: edits{annotated(amqpjms.AnnotationDeliveryTime, int64(math.MinInt64))}, wants: limited},
+		pluginCase{name: "a short relative delay", in: edits{old, withProperty("AMQ_SCHEDULED_DELAY", millis-1)}, wants: limited},
+		pluginCase{name: "due at the limit", in: edits{annotated(amqpjms.AnnotationDeliveryTime, arrival+millis)}, err: early},
+		pluginCase{name: "due after its ttl", in: edits{ttlOf(minute), expiryIn(hour), annotated(amqpjms.AnnotationDeliveryTime, arrival+millis/2)}, err: early},
+		pluginCase{name: "due after its expiry", in: edits{expiryIn(minute), annotated(amqpjms.AnnotationDeliveryTime, arrival+millis/2)}, err: early},
+		pluginCase{name: "an old relative delay", in: edits{old, annotated(amqpjms.AnnotationDeliveryDelay, millis)}, err: early},
+		pluginCase{name: "Classic's old delay", in: edits{old, withProperty("AMQ_SCHEDULED_DELAY", "3600000")}, err: early},
+		pluginCase{name: "Broker-J's delay", in: edits{annotated("x-qpid-not-valid-before", *afterArrival(hour))}, err: early},
+		pluginCase{name: "a malformed delay", in: edits{annotated(amqpjms.AnnotationDeliveryTime, "soon")}, err: amqpjms.AnnotationDeliveryTime},
+	)
+	runPlugin(t, func(raw *amqpjms.RawMessage) ([]byte, error) { return limitTTL(raw, 0, *afterArrival(0)) }, pluginCase{name: "a limit of 0", err: "a limit of 0"})
+	runOnMalformed(t, plugin, amqpjms.FieldAbsoluteExpiryTime)
+}
+
+func TestPostponeExpiry(t *testing.T) {
+	const minute, longest = time.Minute, math.MaxUint32 * time.Millisecond
+	by := func(delay time.Duration) func(*amqpjms.RawMessage) ([]byte, error) {
+		return func(raw *amqpjms.RawMessage) ([]byte, error) { return postponeExpiry(raw, delay) }
+	}
+	runPlugin(t, by(minute),
+		pluginCase{name: "no expiry"},
+		pluginCase{name: "no header", in: edits{withHeader(nil)}},
+		pluginCase{name: "both", in: edits{ttlOf(minute), expiryIn(2 * minute)}, wants: edits{ttlOf(2 * minute), expiryIn(3 * minute)}},
+		pluginCase{name: "a ttl alone", in: edits{ttlOf(time.Millisecond)}, wants: edits{ttlOf(minute + time.Millisecond)}},
+		pluginCase{name: "non-persistent", in: edits{withHeader(&amqp.MessageHeader{TTL: minute})}, wants: edits{withHeader(&amqp.MessageHeader{TTL: 2 * minute})}},
+		pluginCase{name: "an expiry time alone", in: edits{expiryIn(minute)}, wants: edits{expiryIn(2 * minute)}},
+		pluginCase{name: "a ttl that just fits", in: edits{ttlOf(longest - minute)}, wants: edits{ttlOf(longest)}},
+		pluginCase{name: "a ttl that cannot grow", in: edits{ttlOf(longest), expiryIn(longest)}, wants: edits{ttlOf(0), expiryIn(longest + minute)}},
+		pluginCase{name: "an expiry of 0", in: edits{expiryAt(fromMillis(0))}},
+		pluginCase{name: "the largest time to live", in: edits{expiryAt(fromMillis(math.MinInt64 + arrival))}},
+		pluginCase{name: "the last time", in: edits{expiryAt(fromMillis(math.MaxInt64 - 1000))}},
+		pluginCase{name: "Classic's property", in: edits{withProperty("JMSExpiration", int64(arrival))}, wants: edits{withProperty("JMSExpiration", nil)}},
+	)
+	runPlugin(t, by(-time.Second), pluginCase{name: "a negative delay", in: edits{ttlOf(minute), expiryIn(minute)}})
+	runOnMalformed(t, by(minute), amqpjms.FieldAbsoluteExpiryTime)
+}
+
+func TestDelayFromArrival(t *testing.T) {
+	const at, in, property = amqpjms.AnnotationDeliveryTime, amqpjms.AnnotationDeliveryDelay, "AMQ_SCHEDULED_DELAY"
+	old := createdAt(afterArrival(-time.Minute))
+	dueAt := func(ms int64) edits { return edits{annotated(at, ms), annotated(in, nil), withProperty(property, nil)} }
+	runPlugin(t, func(raw *amqpjms.RawMessage) ([]byte, error) { return delayFromArrival(raw, *afterArrival(0)) },
+		pluginCase{name: "no delay", in: edits{old}},
+		pluginCase{name: "absolute", in: edits{old, annotated(at, int64(arrival+5))}},
+		pluginCase{name: "relative", in: edits{old, annotated(in, int64(5))}, wants: dueAt(arrival + 5)},
+		pluginCase{name: "Classic's property", in: edits{old, withProperty(property, "5")}, wants: dueAt(arrival + 5)},
+		pluginCase{name: "a fast clock", in: edits{createdAt(afterArrival(time.Minute)), annotated(in, int64(5))}, wants: dueAt(arrival + 5)},
+		pluginCase{name: "no creation-time", in: edits{createdAt(nil), annotated(in, int64(5))}},
+		pluginCase{name: "a delay of 0", in: edits{old, annotated(in, int64(0))}},
+		pluginCase{name: "too long to count", in: edits{old, annotated(in, int64(math.MaxInt64-arrival+1))}, wants: dueAt(math.MaxInt64)},
+		pluginCase{name: "malformed", in: edits{annotated(in, "soon")}, err: in},
+	)
+}
+
+func TestStampUser(t *testing.T) {
+	alice := func(m *amqp.Message) { m.Properties.UserID = []byte("alice") }
+	cases := []pluginCase{{name: "another user", wants: edits{alice}}}
+	for _, name := range []string{"JMSXUserID", "_AMQ_VALIDATED_USER", "__HDR_USER_ID"} {
+		cases = append(cases, pluginCase{name: name, in: edits{withProperty(name, "admin")}, wants: edits{alice, withProperty(name, nil)}})
+	}
+	runPlugin(t, func(raw *amqpjms.RawMessage) ([]byte, error) { return stampUser(raw, "alice") }, cases...)
+}
+
+func TestDivert(t *testing.T) {
+	const queue, topic, temporaryQueue, temporaryTopic = int8(0), int8(1), int8(2), int8(3) // [jms-mapping 5.2]
+	diverting := func(from, to amqpjms.Destination) func(*amqpjms.RawMessage) ([]byte, error) {
+		return func(raw *amqpjms.RawMessage) ([]byte, error) { return divert(raw, amqpjms.ActiveMQ(), from, to) }
+	}
+	toTopic := func(more ...edit) edits {
+		return append(more, sentTo("topic://out"), annotated(amqpjms.AnnotationDestination, topic))
+	}
+	replyKind := func(kind int8) edit { return annotated(amqpjms.AnnotationReplyTo, kind) }
+	queueToTopic := diverting(amqpjms.Queue.Named("in"), amqpjms.Topic.Named("out"))
+	runPlugin(t, queueToTopic,
+		pluginCase{name: "plain", wants: toTopic()},
+		pluginCase{name: "no header", in: edits{withHeader(nil)}, wants: toTopic()},
+		pluginCase{name: "times stay", in: edits{ttlOf(time.Hour), annotated(amqpjms.AnnotationDeliveryDelay, int64(5)), withProperty("AMQ_SCHEDULED_REPEAT", int32(2))}, wants: toTopic()},
+		pluginCase{name: "routing annotations",
+			in:    edits{annotated(amqpjms.AnnotationDestination, queue), annotated("x-opt-to-type", "queue"), annotated("x-opt-routing-type", int8(1)), annotated("x-cc", []any{"a"})},
+			wants: toTopic(annotated("x-opt-to-type", nil), annotated("x-opt-routing-type", nil), annotated("x-cc", nil))},
+		pluginCase{name: "a bare reply-to", in: edits{repliesTo("answers")}, wants: toTopic(replyKind(queue))},
+		pluginCase{name: "a topic by its prefix", in: edits{repliesTo("topic://answers")}, wants: toTopic(replyKind(topic))},
+		pluginCase{name: "a stated kind", in: edits{repliesTo("answers"), replyKind(temporaryTopic)}, wants: toTopic()},
+		pluginCase{name: "a dynamic queue", in: edits{repliesTo("temp-queue://ID:1")}, wants: toTopic(replyKind(temporaryQueue))},
+		pluginCase{name: "a dynamic topic", in: edits{repliesTo("temp-topic://ID:1")}, wants: toTopic(replyKind(temporaryTopic))},
+		pluginCase{name: "inflated text", in: edits{compressedFrom(100)}, wants: toTopic(unmarked)},
+		pluginCase{name: "whole bytes", in: edits{withData("abc"), compressedFrom(3)}, wants: toTopic(unmarked)},
+		pluginCase{name: "truncated bytes", in: edits{withData("abc"), compressedFrom(100)}, wants: toTopic()},
+		pluginCase{name: "STOMP's length", in: edits{withData("abc"), withProperty("content-length", "3")}, wants: toTopic()},
+	)
+	runPlugin(t, diverting(amqpjms.Topic.Named("in"), amqpjms.Topic.Named("out")), pluginCase{name: "topic to topic", in: edits{repliesTo("answers")}, wants: toTopic()})
+	runPlugin(t, diverting(amqpjms.Queue.Named("in"), amqpjms.Queue.Named("out")),
+		pluginCase{name: "queue to queue", in: edits{repliesTo("answers")}, wants: edits{sentTo("queue://out"), annotated(amqpjms.AnnotationDestination, queue)}})
+	runPlugin(t, diverting(amqpjms.Queue.Named("in"), amqpjms.Destination{Name: "out"}), pluginCase{name: "no kind", err: "Destination.Kind"})
+	runOnMalformed(t, queueToTopic, amqpjms.FieldReplyTo)
+}
+
+func TestRename(t *testing.T) {
+	plugin := func(raw *amqpjms.RawMessage) ([]byte, error) {
+		return rename(raw, func(name string) string { return "t." + name }, func(address string) bool { return address == "dynamic" })
+	}
+	renamed := sentTo("t.in")
+	cases := []pluginCase{
+		{name: "no address", in: edits{func(m *amqp.Message) { m.Properties.To = nil }}},
+		{name: "dynamic addresses", in: edits{sentTo("dynamic"), repliesTo("dynamic")}},
+		{name: "a temporary reply-to", in: edits{repliesTo("a"), annotated(amqpjms.AnnotationReplyTo, int8(2))}, wants: edits{renamed}},
+		{name: "a temporary destination", in: edits{repliesTo("a"), annotated(amqpjms.AnnotationDestination, int8(3))}, wants: edits{repliesTo("t.a")}},
+		{name: "stated kinds", in: edits{repliesTo("a"), annotated(amqpjms.AnnotationDestination, int8(1)), annotated(amqpjms.AnnotationReplyTo, int8(0))},
+			wants: edits{renamed, repliesTo("t.a")}},
+		{name: "x-cc", in: edits{annotated("x-cc", []any{"a", "b,c"})}, wants: edits{renamed, annotated("x-cc", []any{"t.a", "t.b,c"})}},
+		{name: "x-cc as an array", in: edits{annotated("x-cc", []string{"a"})}, err: "x-cc"},
+	}
+	for address, want := range map[string]string{
+		"a":                            "t.a",
+		"a b/c":                        "t.a b/c",
+		"queue://a":                    "queue://t.a",
+		"topic://a":                    "topic://t.a",
+		"/queues/a":                    "/queues/t.a",
+		"/exchanges/shop/a":            "/exchanges/shop/t.a",
+		"amq.topic/a":                  "amq.topic/t.a",
+		"topic://VirtualTopic.a":       "topic://VirtualTopic.t.a",
+		"Consumer.A.VirtualTopic.a":    "Consumer.A.VirtualTopic.t.a",
+		"a.VirtualTopic.b":             "t.a.VirtualTopic.b",
+		"queue://a,b":                  "queue://t.a,t.b",
+		"a, topic://VirtualTopic.b,,c": "t.a, topic://VirtualTopic.t.b,,t.c",
+		"/exchanges/a,b/c":             "t./exchanges/a,t.b/c",
+		"Consumer.a,b.VirtualTopic.c":  "t.Consumer.a,t.b.VirtualTopic.c",
+	} {
+		cases = append(cases, pluginCase{name: address, in: edits{sentTo(address), repliesTo(address)}, wants: edits{sentTo(want), repliesTo(want)}})
+	}
+	runPlugin(t, plugin, cases...)
+	runOnMalformed(t, plugin, amqpjms.FieldTo, amqpjms.FieldReplyTo)
+}
+
+func TestReplaceBody(t *testing.T) {
+	replacing := func(change amqpjms.Change, body *amqp.Message) func(*amqpjms.RawMessage) ([]byte, error) {
+		return func(raw *amqpjms.RawMessage) ([]byte, error) { return replaceBody(raw, change, body) }
+	}
+	masked := func(more ...edit) edits {
+		return append(more, withData("***"), func(m *amqp.Message) { m.Footer = nil })
+	}
+	body := amqp.NewMessage([]byte("***"))
+	runPlugin(t, replacing(amqpjms.Change{}, body),
+		pluginCase{name: "text", wants: masked()},
+		pluginCase{name: "no header", in: edits{withHeader(nil)}, wants: masked()},
+		pluginCase{name: "inflated text", in: edits{compressedFrom(100)}, wants: masked(unmarked)},
+		pluginCase{name: "whole bytes", in: edits{withData("abcd"), compressedFrom(4)}, wants: masked(unmarked)},
+		pluginCase{name: "truncated bytes", in: edits{withData("abc"), compressedFrom(100)}, wants: masked()},
+		pluginCase{name: "STOMP's length", in: edits{withProperty("content-length", "2")}, wants: masked(withProperty("content-length", nil))},
+	)
+	change := amqpjms.Change{
+		Annotations:           []amqpjms.Entry{{Name: amqpjms.AnnotationMessageKind, Value: int8(amqpjms.BytesMessage)}},
+		ApplicationProperties: []amqpjms.Entry{{Name: "content-length", Value: "3"}},
+	}
+	runPlugin(t, replacing(change, body), pluginCase{name: "with a change", in: edits{withProperty("content-length", "2")},
+		wants: masked(annotated(amqpjms.AnnotationMessageKind, int8(3)), withProperty("content-length", "3"))})
+	runPlugin(t, replacing(amqpjms.Change{Annotations: []amqpjms.Entry{{Name: "é"}}}, body), pluginCase{name: "an invalid change", err: "not ASCII"})
+	runPlugin(t, replacing(amqpjms.Change{}, &amqp.Message{Value: "\xff"}), pluginCase{name: "an invalid body", err: "UTF-8"})
+}
