@@ -52,12 +52,13 @@ func envelopeCases() map[string]envelopeCase {
 	}
 	zipped := gzipped("[1]")
 	return map[string]envelopeCase{
-		"bytes":      {of("\x00\xff", ""), jms([]byte{0, 0xff})},
-		"protobuf":   {of("\x08\x01", "application/protobuf"), jms([]byte{8, 1})},
-		"JSON":       {of(`"Zürich"`, "application/json"), jms(`"Zürich"`)},
-		"emoji":      {of(emojiJSON, "application/json"), jms(emojiJSON)},
-		"Latin-1":    {of("caf\xe9", "text/plain; charset=ISO-8859-1"), jms("café")},
-		"compressed": {of(string(zipped), "application/json"), jms(zipped)},
+		"bytes":       {of("\x00\xff", ""), jms([]byte{0, 0xff})},
+		"protobuf":    {of("\x08\x01", "application/protobuf"), jms([]byte{8, 1})},
+		"JSON":        {of(`"Zürich"`, "application/json"), jms(`"Zürich"`)},
+		"emoji":       {of(emojiJSON, "application/json"), jms(emojiJSON)},
+		"Latin-1":     {of("caf\xe9", "text/plain; charset=ISO-8859-1"), jms("café")},
+		"mislabelled": {of("\x87\x40", "text/plain; charset=Shift_JIS"), jms([]byte{0x87, 0x40})},
+		"compressed":  {of(string(zipped), "application/json"), jms(zipped)},
 	}
 }
 

@@ -29,6 +29,9 @@ type Mover struct {
 
 // Open opens the senders. Without Producer.Link, Artemis could make a topic of a new name.
 func (m *Mover) Open(ctx context.Context, session *amqp.Session) error {
+	if m.Dead == m.From.Destination {
+		return errors.New("dead letters would loop: to replay them, make Dead a parking queue")
+	}
 	m.senders = map[amqpjms.Destination]*amqp.Sender{}
 	for _, to := range []amqpjms.Destination{m.Queue, m.Dead} {
 		link, errLink := amqpjms.Producer{Peer: m.From.Peer, Destination: to}.Link()

@@ -164,6 +164,7 @@ func decodedBytes(t *testing.T, encoded string) *amqp.Message {
 func TestMoverParksALetterThatItCannotReplay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
+		require.ErrorContains(t, (&Mover{From: from("dead"), Dead: queue("dead")}).Open(t.Context(), nil), "would loop")
 		replayer, _ := s.mover(t, "dead", "orders", "parked")
 		s.sendBare(t, "dead", &amqp.Message{Data: [][]byte{[]byte("both")}, Value: "both"})
 		s.sendBare(t, "dead", &amqp.Message{Value: "next"})
