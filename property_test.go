@@ -150,6 +150,7 @@ func TestPropertyNames(t *testing.T) {
 		{Editor{}, "JMS_AMQP_TTL", "", "a field of the message, not an application property"},
 		{Editor{}, "JMSXAppID", "", "JMS reserves names that start with JMS: use another name, or JMS_ and a vendor's name"},
 		{Editor{}, "JMSPriority", "", "a header field, not a property: set Producer.Priority"},
+		{Editor{}, "JMSMessageID", "", "a header field, not a property: a Producer sets it; to choose the id, set Message.MessageID"},
 		{any, "JMSType", "", "a header field, not a property: set Message.Type, or use Editor.SetType"},
 		{Editor{}, "JMSXDeliveryCount", "", "a field of the message, not an application property"},
 		{Editor{}, "JMSXGroupSeq", "", "a field of the message, not an application property"},

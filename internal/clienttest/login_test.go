@@ -290,6 +290,7 @@ func TestRefusedFailoverWithoutTLSIsNotAdvisedToSendThePassword(t *testing.T) {
 		"TLS second":               {plain, secure, "", refused},
 		"TLS first, no ANONYMOUS":  {secure, plain, "PLAIN", notOffered},
 		"TLS second, no ANONYMOUS": {plain, secure, "PLAIN", notOffered},
+		"a user, and only SCRAM":   {"amqp://user@127.0.0.1", secure, "SCRAM-SHA-256", `offers ["SCRAM-SHA-256"]: use amqps`},
 	}, func(t *testing.T, g *rig, row row) {
 		if row.offers != "" {
 			g.guard(doorman{offers: row.offers})
