@@ -7,7 +7,7 @@ import (
 )
 
 // Speedup returns the table cell that says how many times as fast we are as a peer, given the times of
-// both in each round. It marks a tie, and is bold if the peer was faster in every round.
+// both in each round. It marks a tie.
 func Speedup(ours, peer []float64) string {
 	r := Divide(peer, ours)
 	format := func(v float64) string {
@@ -20,11 +20,8 @@ func Speedup(ours, peer []float64) string {
 		return Whole(v)
 	}
 	median, span := format(r.Median), " ("+format(r.Min)+"–"+format(r.Max)+")"
-	switch {
-	case r.Tie():
+	if r.Tie() {
 		return "tie, " + median + span
-	case r.Median < 1:
-		return "**" + median + "**" + span
 	}
 	return median + span
 }

@@ -14,7 +14,7 @@ func TestSpeedup(t *testing.T) {
 		want string
 	}{
 		{"faster in every round", []float64{150, 101, 170}, "1.50 (1.01–1.70)"},
-		{"slower in every round", []float64{50, 99, 70}, "**0.70** (0.50–0.99)"},
+		{"slower in every round", []float64{50, 99, 70}, "0.70 (0.50–0.99)"},
 		{"slower in one round", []float64{250, 99, 300}, "tie, 2.50 (0.99–3.00)"},
 		{"faster in one round", []float64{50, 101, 70}, "tie, 0.70 (0.50–1.01)"},
 		{"range starts at 1", []float64{100, 110, 120}, "tie, 1.10 (1.00–1.20)"},

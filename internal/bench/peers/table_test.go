@@ -16,8 +16,8 @@ func TestCells(t *testing.T) {
 		b:    {{30, 0}, {60, 0}, {50, 0}},
 		peer: {{ns: 15}, {ns: 30}, {ns: 20}},
 	}
-	require.Equal(t, []string{"name", "20.0", "tie, 1.50 (0.50–1.50)", "50.0", "**0.50** (0.40–0.50)"}, table{}.cells(r, samples))
-	require.Equal(t, []string{"name", "20.0", "2", "tie, 1.50 (0.50–1.50)", "50.0", "0", "**0.50** (0.40–0.50)"}, table{allocations: true}.cells(r, samples))
+	require.Equal(t, []string{"name", "20.0", "tie, 1.50 (0.50–1.50)", "50.0", "0.50 (0.40–0.50)"}, table{}.cells(r, samples))
+	require.Equal(t, []string{"name", "20.0", "2", "tie, 1.50 (0.50–1.50)", "50.0", "0", "0.50 (0.40–0.50)"}, table{allocations: true}.cells(r, samples))
 }
 
 func TestSelectRows(t *testing.T) {
