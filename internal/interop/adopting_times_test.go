@@ -89,7 +89,8 @@ func TestAdoptingTimesOnClassic(t *testing.T) {
 			q, m := s.node(t, "repeats"), livingFor(ttl)
 			m.ApplicationProperties = map[string]any{"AMQ_SCHEDULED_REPEAT": int32(1), "AMQ_SCHEDULED_PERIOD": period.Milliseconds()}
 			s.transmit(t, q.destination, step(m))
-			return s.reachesJMS(t, q.jms, period+wait) && s.reachesJMS(t, q.jms, period+wait) // the first copy also waits for a period
+			first := s.reachesJMS(t, q.jms, period+wait) // the first copy also waits for a period
+			return first && s.reachesJMS(t, q.jms, period+wait)
 		})
 	})
 }
