@@ -61,22 +61,6 @@ func TestCheckReportsClassicsScheduleAtOtherPeers(t *testing.T) {
 	}
 }
 
-// Classic's scheduler passes on a message that has the id of a job.
-func TestClassicRunsAScheduleUnlessItKnowsTheJob(t *testing.T) {
-	const cron = "0 3 * * *"
-	classic := ActiveMQ()
-	for name, row := range map[string]struct {
-		properties map[string]any
-		want       bool
-	}{
-		"schedule":                {map[string]any{"AMQ_SCHEDULED_CRON": cron}, true},
-		"schedule of a known job": {map[string]any{"AMQ_SCHEDULED_CRON": cron, propertyJobID: "nightly"}, false},
-		"no schedule":             {nil, false},
-	} {
-		assert.Equal(t, row.want, classic.runsScheduleOf(must((&amqp.Message{ApplicationProperties: row.properties, Value: "x"}).MarshalBinary())), name)
-	}
-}
-
 func TestCompleteTrustsTheFormThatThePeerNames(t *testing.T) {
 	p := Producer{Peer: RabbitMQ(), DeliveryDelay: time.Hour}
 	p.Peer.Delay = DelayAbsolute

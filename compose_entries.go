@@ -67,6 +67,8 @@ type numberEntry struct {
 	n    int64
 }
 
+func (e numberEntry) asTimestamp() numberEntry { return numberEntry{e.name, wire.Timestamp, e.n} }
+
 // value returns the number as go-amqp takes it, or nil.
 func (e numberEntry) value() any {
 	switch e.typ {

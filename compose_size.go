@@ -12,13 +12,15 @@ func (m *Message) checkSizes() error {
 	var annotations, properties, value sizeFloor
 	annotations.addEntries(m.Annotations)
 	properties.addEntries(m.Properties)
-	if _, isText := m.Body.Value.(string); !isText && m.Body.Value != nil { // the encoder checks a text in time
+	if m.Body.Value != nil {
 		value.add(m.Body.Value, 0)
 	}
-	for _, sequence := range m.Body.Sequences {
-		var one sizeFloor
-		one.addList(sequence, 0)
-		value.n = max(value.n, one.n)
+	for _, sequence := range m.Body.Sequences { // they are joined
+		value.addList(sequence, 0)
+	}
+	value.n += uint64(m.Body.dataLen())
+	if value.n > 0 { // otherwise there is nothing large to allocate, and appendSections checks More
+		value.n += uint64(max(m.More, 0))
 	}
 	switch {
 	case annotations.n > maxContent:
@@ -31,15 +33,20 @@ func (m *Message) checkSizes() error {
 	return nil
 }
 
+// dataLen returns the length of the data sections together.
+func (b *Body) dataLen() (n int) {
+	for _, data := range b.Data {
+		n += len(data)
+	}
+	return n
+}
+
 // leastSize returns a size that the encoded message has at least. m may be nil.
 func (m *Message) leastSize() int {
 	if m == nil {
 		return 0
 	}
-	var s sizeFloor
-	for _, data := range m.Body.Data {
-		s.n += uint64(len(data))
-	}
+	s := sizeFloor{n: uint64(m.Body.dataLen())}
 	for _, sequence := range m.Body.Sequences {
 		s.addList(sequence, 0)
 	}

@@ -1,0 +1,172 @@
+package amqpjms
+
+import (
+	"maps"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/wire"
+)
+
+// This file writes the edits of outgoing.go to an *amqp.Message and to bytes. It decides nothing.
+
+// dropsAnnotation reports whether a message annotation is left out.
+func (e *edits) dropsAnnotation(name string, value any) bool {
+	return e.past.outdatesAnnotation(name) || e.dropsNulls && ValueOf(name, value).IsNull()
+}
+
+// applyTo writes the body, and removes the properties, of a message that the caller owns. It does not write to the maps
+// of m, which other messages can share. The caller writes the header, the fields and the annotations with its own.
+func (e *edits) applyTo(m *amqp.Message) {
+	e.past.removeFrom(m)
+	if e.textAsData {
+		e.body.moveTextToData()
+	}
+	if e.hasBody {
+		m.Data, m.Sequence, m.Value = e.body.Data, e.body.Sequences, e.body.Value
+	}
+}
+
+// copy returns the copy of a decoded message.
+func (d *draft) copy() (*amqp.Message, error) {
+	e, err := d.edits()
+	if err != nil {
+		return nil, err
+	}
+	m := d.decoded
+	out := &amqp.Message{Format: m.Format, Header: e.header.MessageHeader(), Annotations: m.Annotations, Properties: m.Properties,
+		ApplicationProperties: m.ApplicationProperties, Data: m.Data, Value: m.Value, Sequence: m.Sequence, Footer: m.Footer}
+	e.applyTo(out)
+	if len(m.Annotations) > 0 || e.delay.name != "" { // otherwise keep an empty section
+		out.Annotations = edited(m.Annotations, 1, func(a amqp.Annotations) {
+			if e.past != 0 || e.dropsNulls {
+				maps.DeleteFunc(a, func(key, value any) bool { name, _ := textFrom(key); return e.dropsAnnotation(name, value) })
+			}
+			for _, delay := range delayAnnotations(e.delay) {
+				deleteAnnotation(a, delay.Name)
+				if delay.Value != nil {
+					a[delay.Name] = delay.Value
+				}
+			}
+		})
+	}
+	if e.body.Annotation != nil {
+		setAnnotation(out, e.body.Annotation, AnnotationMessageKind)
+	}
+	if ms, ok := e.expiry.Get(); ok {
+		editProperties(out, func(p *amqp.MessageProperties) {
+			p.AbsoluteExpiryTime = Opt[time.Time]{time.UnixMilli(ms).UTC(), ms != 0}.pointer()
+		})
+	}
+	sections, err := writable(out, true)
+	if err != nil {
+		return nil, err
+	}
+	sections.Put(out)
+	return out, nil
+}
+
+// additions hold what a call sets in its copy of an encoded message.
+type additions struct {
+	to         Destination      // zero keeps the address
+	replyTo    Opt[Destination] // with its Address; the zero Destination removes the field
+	id         ID               // zero keeps the id
+	properties []Entry          // with valid names and values
+}
+
+// appendCopy appends the copy of an encoded message to dst. It makes the bytes of every forwarded or resent message and of
+// every dead letter. It can change d.raw, but not the bytes that d.raw holds.
+func (d *draft) appendCopy(dst []byte, a *additions) ([]byte, error) {
+	e, err := d.edits()
+	if err != nil {
+		return dst, err
+	}
+	m, delays := d.raw, delayAnnotations(e.delay)
+	c := Change{Header: Some(e.header), DropDeliveryAnnotations: true}
+	c.Annotations, c.ApplicationProperties = make([]Entry, 0, 8), make([]Entry, 0, 4)
+	if e.past != 0 || e.dropsNulls { // the last entry of a name counts, so these come first
+		c.Annotations = e.appendEntries(c.Annotations, SectionMessageAnnotations, m.MessageAnnotations)
+	}
+	if e.past != 0 {
+		c.ApplicationProperties = e.appendEntries(c.ApplicationProperties, SectionApplicationProperties, m.ApplicationProperties)
+	}
+	if e.past&wasDelayedAnew != 0 { // it may be in a malformed section, which the Change then reports
+		c.ApplicationProperties = append(c.ApplicationProperties, Entry{Name: propertyScheduledDelay})
+	}
+	c.Annotations, c.ApplicationProperties = append(c.Annotations, delays[:]...), append(c.ApplicationProperties, a.properties...)
+	if e.hasBody {
+		_, _, rest := m.firstSection()
+		section, _ := e.body.appendSections(nil, 0) // empty, or shorter than it was
+		m.Body = append(section, rest...)
+	}
+	if e.body.Annotation != nil {
+		c.Annotations = append(c.Annotations, Entry{AnnotationMessageKind, e.body.Annotation})
+	}
+	if e.expiry.ok || d.purpose != asRelayed {
+		c.Fields = map[PropertiesField]any{}
+	}
+	if e.expiry.ok {
+		c.Fields[FieldAbsoluteExpiryTime] = e.expiry.v
+	}
+	if d.purpose == asRelayed {
+		return c.appendTo(dst, m)
+	}
+
+	if c.Fields[FieldTo], err = d.to.Address(a.to); err != nil {
+		return dst, err
+	}
+	c.Annotations = append(c.Annotations, Entry{AnnotationDestination, a.to.Kind.Annotation()})
+	if e.dropsUserID {
+		c.Fields[FieldUserID] = nil
+	}
+	if replyTo, ok := a.replyTo.Get(); ok && replyTo.IsZero() {
+		c.Fields[FieldReplyTo] = nil
+	} else if ok {
+		c.Fields[FieldReplyTo] = replyTo.Address
+		c.Annotations = append(c.Annotations, Entry{AnnotationReplyTo, replyTo.Kind.Annotation()}, Entry{Name: annotationReplyType})
+	}
+	if !a.id.IsZero() {
+		c.Fields[FieldMessageID] = a.id
+	}
+	dst, err = c.appendTo(dst, m)
+	return dst, unsendable(err)
+}
+
+// appendEntries appends the entries of a Change that remove or convert the entries of a section. Their names alias it.
+func (e *edits) appendEntries(entries []Entry, kind SectionKind, section []byte) []Entry {
+	isProperty := kind == SectionApplicationProperties
+	converts := isProperty && e.convertsProperties || !isProperty && e.convertsAnnotations
+	var r wire.Reader
+	for _, n := enterMap(&r, section); n > 0 && r.Err() == nil; n-- {
+		key, _ := readName(&r, kind)
+		switch name, value := stringOf(key), RawValue(r.Value()); {
+		case key == nil:
+		case isProperty && e.past.outdatesProperty(name),
+			!isProperty && (e.past.outdatesAnnotation(name) || e.dropsNulls && value.isNull() || converts && name == annotationDeaths):
+			entries = append(entries, Entry{Name: name})
+		case converts:
+			if plain := value.longOrString(); plain != nil {
+				entries = append(entries, Entry{name, plain})
+			}
+		}
+	}
+	return entries
+}
+
+// longOrString converts a timestamp, a uuid, or a described long or string, such as Service Bus's TimeSpan and Uri. It
+// returns nil for any other value. A [Value] reads the result as it reads the original.
+func (v RawValue) longOrString() any {
+	switch r := wire.NewReader(v); r.Next() {
+	case wire.Timestamp:
+		return v.number().n
+	case wire.UUID:
+		text, _ := rawValueOf("", "", v).Text()
+		return text.v
+	case wire.Described:
+		r.Descriptor()
+		if t := r.Next(); t == wire.Long || t == wire.String {
+			return RawValue(r.Value())
+		}
+	}
+	return nil
+}
