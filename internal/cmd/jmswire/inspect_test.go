@@ -432,7 +432,7 @@ func TestBadInput(t *testing.T) {
 		{"doubled backslashes, Go's %q", "", `"\"\\x00Sw\\xa1\\x02hi\""`, nil, []string{doubled}},
 		{"doubled backslashes, octal", "-form=escaped", `\\000Sw\\241\\002hi`, nil, []string{doubled}},
 		{"odd number of digits", "", "00537", nil, []string{"odd number of hex digits"}},
-		{"not UTF-8", "", "00\xff", nil, []string{"line 1, column 3: invalid hex digit '�'"}},
+		{"not UTF-8", "", "00\xff", nil, []string{"line 1 is not valid UTF-8: if the input is text, save it as UTF-8; for raw bytes, use -form binary"}},
 		{"no message", "", "00 53 79 45", nil, []string{"message at byte 0: unknown section descriptor 0x79"}},
 		{"truncated body", "", broken, []string{"ID:AMQP_ULONG:4"}, []string{"body at byte 16: unexpected EOF"}},
 		{"truncated body, binary", "", unhex(broken), []string{"ID:AMQP_ULONG:4"}, []string{"body at byte 16: unexpected EOF"}},
