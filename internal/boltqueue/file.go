@@ -29,8 +29,8 @@ import (
 // failures (4 bytes), the encoded bytes, and a CRC-32 of the key and all that (4 bytes). Numbers are big-endian.
 //
 // bbolt writes a record again whenever a neighbor changes. So a large record is alone in a further bucket, whose name
-// is the record's key. The first such record adds the empty bucket largeMark to the top, for which older code refuses
-// the file. A file without that mark can have large records among the others.
+// is the record's key. The first such record adds the empty bucket largeMark to the top, which marks version 2 of the
+// file. A file without that mark is version 1, and can have large records among the others.
 const (
 	formatBucket   = "boltqueue 1"
 	largeMark      = "boltqueue 1 with large records"

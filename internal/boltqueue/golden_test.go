@@ -156,7 +156,7 @@ func consumeGolden(t *testing.T, path string) {
 	}
 }
 
-// Release 1dfdca1 would take a large record for damaged, but refuses a file with a second bucket at its top.
+// The mark tells version 2 of the file from version 1, whose readers refuse a second bucket at the top.
 func TestLargeRecordMarksTheFile(t *testing.T) {
 	for size, want := range map[int][]string{10_000: {"boltqueue 1"}, 16 << 10: {"boltqueue 1", "boltqueue 1 with large records"}} {
 		var top []string
