@@ -27,7 +27,7 @@ func TestClientDialErrors(t *testing.T) {
 	withRigs(t, map[string]row{
 		"scheme":            {url: "tcp://user:hunter2@127.0.0.1", want: "want amqp://"},
 		"no host":           {url: "amqp://user:hunter2@", want: "want amqp://"},
-		"bad escape":        {url: "amqp://user:hunter2%@127.0.0.1", want: "percent-encoded"},
+		"bad escape":        {url: "amqp://user:hunter2%@127.0.0.1", want: "user or password: percent-encode"},
 		"slash in password": {url: "amqp://user:1/hunter2@127.0.0.1", want: "percent-encode"},
 		"unclosed list":     {url: "failover:(" + rigURL, want: "want failover:("},
 		"option":            {url: rigURL + "?transport.keyStorePassword=hunter2", want: "option transport.keyStorePassword"},

@@ -113,7 +113,7 @@ func (e Endpoint) Redirect(info map[string]any) (Endpoint, error) {
 func (e *Endpoint) setScheme(scheme string) bool {
 	scheme = strings.ToLower(scheme)
 	e.Secure = scheme == "amqps" || scheme == "amqp+ssl"
-	return e.Secure || scheme == "amqp" || scheme == ""
+	return e.Secure || scheme == "amqp"
 }
 
 // setAddress sets the host, and the port or the scheme's default. Both appear in logs, so it refuses
@@ -128,10 +128,10 @@ func (e *Endpoint) setAddress(host, port string) error {
 		name = ip.Zone()
 	}
 	invalid := func(r rune) bool {
-		return !unicode.IsPrint(r) || strings.ContainsRune("\ufffd"+` :/?#[]@&=;,()\^|{}`+"`", r)
+		return !unicode.IsPrint(r) || strings.ContainsRune("\ufffd"+` :/?#[]@&=;,()\^|{}<>'`+"`", r)
 	}
 	if host == "" || len(host) > 255 || strings.ContainsFunc(name, invalid) {
-		return errSyntax
+		return errAddress
 	}
 	if _, err := strconv.ParseUint(e.Port, 10, 16); err != nil {
 		return errors.New("want a port up to 65535")
