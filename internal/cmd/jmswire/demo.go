@@ -69,7 +69,7 @@ func demo(s streams, args []string) int {
 	var b bytes.Buffer
 	for _, show := range []func(io.Writer) error{showRequestAndReply, showIDs, showHeaders, showDelays, showKinds, showGroups} {
 		if err := show(&b); err != nil {
-			s.errorf("%s", reason(err))
+			s.errorf("%v", err)
 			return exitInput
 		}
 	}
@@ -258,12 +258,12 @@ func showDelays(out io.Writer) error {
 		"   JMSDeliveryTime at the receiver, or the error\n\n", sent.UnixMilli(), delay)
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	for _, peer := range []amqpjms.Peer{
-		amqpjms.Artemis(), amqpjms.ActiveMQ(), amqpjms.BrokerJ(), compatible, amqpjms.ServiceBus(), amqpjms.RabbitMQ(), {Product: "unknown peer"},
+		amqpjms.Artemis(), amqpjms.ActiveMQ(), amqpjms.BrokerJ(), compatible, amqpjms.ServiceBus(), amqpjms.RabbitMQ(),
 	} {
 		m := &amqp.Message{Value: "wake up"}
 		stamp, err := amqpjms.Producer{Peer: peer, DeliveryDelay: delay}.Prepare(m, sent)
 		if err != nil {
-			fmt.Fprintf(w, "  %s\t%s\n", peer.Product, strings.Replace(reason(err), ": use ", ":\n\tuse ", 1)) // advice gets its own line
+			fmt.Fprintf(w, "  %s\t%v\n", peer.Product, err)
 			continue
 		}
 		asked, read, err := delayOnWire(m, peer, stamp.Peer.Delay)

@@ -154,9 +154,7 @@ func TestDemo(t *testing.T) {
 		"Qpid Broker-J x-opt-delivery-time long 1796053111157 1796053111157",
 		"ActiveMQ Classic by property AMQ_SCHEDULED_DELAY long 5000 1796053111157",
 		"Azure Service Bus x-opt-scheduled-enqueue-time timestamp 1796053111157 1796053111157",
-		"RabbitMQ delivery delay 5s: the peer cannot delay (Producer.Peer)",
-		"unknown peer delivery delay 5s: the peer's form of delay is not set (Producer.Peer):",
-		"use your broker's Peer, such as Artemis(), or set its Delay",
+		"RabbitMQ amqpjms: delivery delay 5s: the peer cannot delay (Producer.Peer)",
 		"",
 	}, rows)
 	// Kinds: the applications' settings.

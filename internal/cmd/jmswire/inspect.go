@@ -82,7 +82,7 @@ func (p *printer) show(in input, m *amqpjms.RawMessage, to receiver) error {
 }
 
 func (p *printer) invalid(in input, err error) {
-	p.errorf("%s: %s", in.where(), reason(err))
+	p.errorf("%s: %v", in.where(), err)
 	p.code = exitInput
 }
 

@@ -57,7 +57,7 @@ JMS
   type                      bytes
   JMSMessageID              string "ID:AMQP_NO_PREFIX:m1"
   JMSCorrelationID          string "ID:AMQP_ULONG:42"
-  JMSCorrelationIDAsBytes   error: id "ID:AMQP_ULONG:42": got ulong, want binary
+  JMSCorrelationIDAsBytes   error: amqpjms: id "ID:AMQP_ULONG:42": got ulong, want binary
   JMSTimestamp              long 0
   JMSExpiration             long 1796053166157
   JMSDeliveryTime           long 0
@@ -160,7 +160,7 @@ func TestJSONOfAMessage(t *testing.T) {
 				`{"name":"amqp-value","offset":18,"size":4,"value":{"t":"null"}}],` +
 				`"input":{"file":"standard input"}}` + "\n"},
 		{"invalid id, binary id, invalid annotation", "0053 72 c10702 a30161 a10180  0053 73 c00906 41 40 40 40 40 a001ab",
-			`{"type":"bytes","JMSMessageID":{"t":"error","message":"message-id at byte 18: got boolean, want string, ulong, uuid or binary"},` +
+			`{"type":"bytes","JMSMessageID":{"t":"error","message":"amqpjms: message-id at byte 18: got boolean, want string, ulong, uuid or binary"},` +
 				`"JMSCorrelationID":{"t":"string","v":"ID:AMQP_BINARY:AB"},"JMSCorrelationIDAsBytes":{"t":"bytes","v":"ab"},` +
 				`"JMSTimestamp":{"t":"long","v":"0"},"JMSExpiration":{"t":"long","v":"0"},"JMSDeliveryTime":{"t":"long","v":"0"},` +
 				`"JMSPriority":{"t":"int","v":4},"JMSDeliveryMode":{"t":"int","v":1},"JMSRedelivered":{"t":"boolean","v":false},` +
@@ -208,13 +208,13 @@ func TestErrorsInPlace(t *testing.T) {
 				"message-id ulong 7",
 				"error: to at byte 11: unexpected EOF",
 				`JMSMessageID string "ID:AMQP_ULONG:7"`,
-				"JMSCorrelationID error: correlation-id at byte 11: unexpected EOF",
+				"JMSCorrelationID error: amqpjms: correlation-id at byte 11: unexpected EOF",
 			}},
 		{"fewer properties than the count", "0053 73 c00401 5307 40",
 			[]string{
 				"message-id ulong 7",
 				"error: at byte 8: unexpected trailing data (1 byte)",
-				"JMSMessageID error: message-id at byte 8: unexpected trailing data (1 byte)",
+				"JMSMessageID error: amqpjms: message-id at byte 8: unexpected trailing data (1 byte)",
 			}},
 		{"malformed annotation", "0053 72 c10904 a30161 41 a30162 99  0053 77 5401",
 			[]string{
@@ -433,17 +433,17 @@ func TestBadInput(t *testing.T) {
 		{"doubled backslashes, octal", "-form=escaped", `\\000Sw\\241\\002hi`, nil, []string{doubled}},
 		{"odd number of digits", "", "00537", nil, []string{"odd number of hex digits"}},
 		{"not UTF-8", "", "00\xff", nil, []string{"line 1 is not valid UTF-8: if the input is text, save it as UTF-8; for raw bytes, use -form binary"}},
-		{"no message", "", "00 53 79 45", nil, []string{"message at byte 0: unknown section descriptor 0x79"}},
-		{"truncated body", "", broken, []string{"ID:AMQP_ULONG:4"}, []string{"body at byte 16: unexpected EOF"}},
-		{"truncated body, binary", "", unhex(broken), []string{"ID:AMQP_ULONG:4"}, []string{"body at byte 16: unexpected EOF"}},
-		{"truncated body, several lines", "", broken[:9] + "\n" + broken[9:], []string{"ID:AMQP_ULONG:4"}, []string{"body at byte 16: unexpected EOF"}},
+		{"no message", "", "00 53 79 45", nil, []string{"amqpjms: message at byte 0: unknown section descriptor 0x79"}},
+		{"truncated body", "", broken, []string{"ID:AMQP_ULONG:4"}, []string{"amqpjms: body at byte 16: unexpected EOF"}},
+		{"truncated body, binary", "", unhex(broken), []string{"ID:AMQP_ULONG:4"}, []string{"amqpjms: body at byte 16: unexpected EOF"}},
+		{"truncated body, several lines", "", broken[:9] + "\n" + broken[9:], []string{"ID:AMQP_ULONG:4"}, []string{"amqpjms: body at byte 16: unexpected EOF"}},
 		{"one invalid line", "", one + "\n" + broken + "\n" + three, []string{"ID:AMQP_ULONG:1", "ID:AMQP_ULONG:4", "ID:AMQP_ULONG:3"},
-			[]string{"line 2: body at byte 16: unexpected EOF"}},
+			[]string{"line 2: amqpjms: body at byte 16: unexpected EOF"}},
 		{"invalid lines", "", "zz\n" + two + "\n0\n", []string{"ID:AMQP_ULONG:2"},
 			[]string{"line 1: column 1: invalid hex digit 'z'", "line 3: odd number of hex digits"}},
 		{"only invalid lines", "", broken + "\n" + broken + "\n", []string{"ID:AMQP_ULONG:4", "ID:AMQP_ULONG:4"},
-			[]string{"line 1: body at byte 16: unexpected EOF", "line 2: body at byte 16: unexpected EOF"}},
-		{"two messages, one wanted", "-lines=false", one + "\n" + two, []string{"ID:AMQP_ULONG:1"}, []string{"body at byte 18: properties section after amqp-value"}},
+			[]string{"line 1: amqpjms: body at byte 16: unexpected EOF", "line 2: amqpjms: body at byte 16: unexpected EOF"}},
+		{"two messages, one wanted", "-lines=false", one + "\n" + two, []string{"ID:AMQP_ULONG:1"}, []string{"amqpjms: body at byte 18: properties section after amqp-value"}},
 	} {
 		for _, view := range []string{"-json", ""} {
 			t.Run(c.name+view, func(t *testing.T) {
@@ -646,26 +646,26 @@ func TestBrokenBodies(t *testing.T) {
 		err      string // on standard error
 		want     []string
 	}{
-		{"truncated", "005373 c00301 5304 005377a10568656c", 1, "body at byte 16: unexpected EOF",
-			[]string{`JMSMessageID string "ID:AMQP_ULONG:4"`, "type error: body at byte 16: unexpected EOF", "body error: body at byte 16: unexpected EOF"}},
-		{"truncated, known kind", isMap + "005377a10568656c", 1, "body at byte 36: unexpected EOF",
-			[]string{"type map", "body error: body at byte 36: unexpected EOF"}},
-		{"truncated, object", isObject + "005377a10568656c", 1, "body at byte 36: unexpected EOF",
-			[]string{"type object", "JMS_AMQP_TYPED_ENCODING error: body at byte 36: unexpected EOF"}},
-		{"mixed sections", "005375a00101 005377 40", 1, "body at byte 6: amqp-value section in a body of data",
-			[]string{"data at 0, 6 bytes", "binary 01", "body error: body at byte 6: amqp-value section in a body of data"}},
-		{"two footers", "005377 41 005378c10100 005378c10100", 1, "body at byte 10: second footer section",
-			[]string{"amqp-value at 0, 4 bytes", "footer at 4, 6 bytes", "body error: body at byte 10: second footer section"}},
-		{"data of a wrong type", "005375 a10161", 1, "body at byte 3: got string, want binary in data section",
-			[]string{"body error: body at byte 3: got string, want binary in data section"}},
-		{"invalid amqp-sequence", "005376 40", 1, "body at byte 3: got null, want list in amqp-sequence section",
-			[]string{"body error: body at byte 3: got null, want list in amqp-sequence section"}},
+		{"truncated", "005373 c00301 5304 005377a10568656c", 1, "amqpjms: body at byte 16: unexpected EOF",
+			[]string{`JMSMessageID string "ID:AMQP_ULONG:4"`, "type error: amqpjms: body at byte 16: unexpected EOF", "body error: amqpjms: body at byte 16: unexpected EOF"}},
+		{"truncated, known kind", isMap + "005377a10568656c", 1, "amqpjms: body at byte 36: unexpected EOF",
+			[]string{"type map", "body error: amqpjms: body at byte 36: unexpected EOF"}},
+		{"truncated, object", isObject + "005377a10568656c", 1, "amqpjms: body at byte 36: unexpected EOF",
+			[]string{"type object", "JMS_AMQP_TYPED_ENCODING error: amqpjms: body at byte 36: unexpected EOF"}},
+		{"mixed sections", "005375a00101 005377 40", 1, "amqpjms: body at byte 6: amqp-value section in a body of data",
+			[]string{"data at 0, 6 bytes", "binary 01", "body error: amqpjms: body at byte 6: amqp-value section in a body of data"}},
+		{"two footers", "005377 41 005378c10100 005378c10100", 1, "amqpjms: body at byte 10: second footer section",
+			[]string{"amqp-value at 0, 4 bytes", "footer at 4, 6 bytes", "body error: amqpjms: body at byte 10: second footer section"}},
+		{"data of a wrong type", "005375 a10161", 1, "amqpjms: body at byte 3: got string, want binary in data section",
+			[]string{"body error: amqpjms: body at byte 3: got string, want binary in data section"}},
+		{"invalid amqp-sequence", "005376 40", 1, "amqpjms: body at byte 3: got null, want list in amqp-sequence section",
+			[]string{"body error: amqpjms: body at byte 3: got null, want list in amqp-sequence section"}},
 		{"invalid UTF-8", "005377 a10180", 0, "", []string{"type text", "body error: body at byte 5: string is not valid UTF-8"}},
 		{"invalid UTF-8 in a list", "005377 c00401 a10180", 0, "", []string{"type object", "body error: body at byte 8: string is not valid UTF-8"}},
-		{"body contradicts kind", isMap + "005377 5401", 0, "", []string{"type map", "body error: body amqp-value int: contradicts kind MapMessage"}},
-		{"value without a Go type", isMap + "005377 7300000041", 0, "", []string{"type map", "body error: body amqp-value char: contradicts kind MapMessage"}},
-		{"key not a string", isMap + "005377 c10502 5401 5401", 0, "", []string{"body error: body amqp-value map: map key is int, not string"}},
-		{"invalid Go map key", isMap + "005377 c10402 45 5401", 0, "", []string{"body error: body at byte 34: not a valid map key in Go: read the encoded value"}},
+		{"body contradicts kind", isMap + "005377 5401", 0, "", []string{"type map", "body error: amqpjms: body amqp-value int: contradicts kind MapMessage"}},
+		{"value without a Go type", isMap + "005377 7300000041", 0, "", []string{"type map", "body error: amqpjms: body amqp-value char: contradicts kind MapMessage"}},
+		{"key not a string", isMap + "005377 c10502 5401 5401", 0, "", []string{"body error: amqpjms: body amqp-value map: map key is int, not string"}},
+		{"invalid Go map key", isMap + "005377 c10402 45 5401", 0, "", []string{"body error: amqpjms: body at byte 34: not a valid map key in Go: read the encoded value"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got, errs := shown(t, c.code, c.in)
@@ -698,12 +698,12 @@ func TestBodiesThatDepend(t *testing.T) {
 		want     []string
 	}{
 		{"data after malformed properties", "0053 73 c00603 5307 40 a105 005375a00101",
-			[]string{"body error: content-type at byte 11: unexpected EOF", "JMSDestination error: to at byte 11: unexpected EOF"}},
+			[]string{"body error: amqpjms: content-type at byte 11: unexpected EOF", "JMSDestination error: amqpjms: to at byte 11: unexpected EOF"}},
 		{"amqp-value after malformed properties", "0053 73 c00603 5307 40 a105 005377 5401", []string{"type object", "body int 1"}},
 		{"malformed annotations before the kind", "0053 72 c10904 a30161 41 a30162 99 0053 73 c00603 40 40 a10171 0053 77 5401",
-			[]string{`type error: message-annotations "x-opt-jms-msg-type" at byte 13: invalid format code 0x99`,
-				`body error: message-annotations "x-opt-jms-msg-type" at byte 13: invalid format code 0x99`,
-				`JMSDestination error: message-annotations "x-opt-jms-dest" at byte 13: invalid format code 0x99`, "JMSReplyTo null"}},
+			[]string{`type error: amqpjms: message-annotations "x-opt-jms-msg-type" at byte 13: invalid format code 0x99`,
+				`body error: amqpjms: message-annotations "x-opt-jms-msg-type" at byte 13: invalid format code 0x99`,
+				`JMSDestination error: amqpjms: message-annotations "x-opt-jms-dest" at byte 13: invalid format code 0x99`, "JMSReplyTo null"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got, _ := shown(t, 0, c.in)
@@ -727,7 +727,7 @@ func TestProperties(t *testing.T) {
 		"d decimal32 22500001",
 		"e array []",
 		`f described (symbol "a") boolean true`,
-		`g error: property "g" string: string is not valid UTF-8`,
+		`g error: amqpjms: property "g" string: string is not valid UTF-8`,
 		`n null`,
 		`s string "77" (long 77)`,
 		`t timestamp 1796053109411 (2026-11-30T15:38:29.411Z) (string "1796053109411", long 1796053109411)`,
@@ -739,7 +739,7 @@ func TestProperties(t *testing.T) {
 	require.Equal(t, "error", view.PropertiesAsLong["c"].Type)
 	require.NotContains(t, out, "main.")
 	for _, p := range []map[string]golden.Value{view.Properties, view.PropertiesAsString, view.PropertiesAsLong} {
-		require.Equal(t, `property "g" string: string is not valid UTF-8`, p["g"].V)
+		require.Equal(t, `amqpjms: property "g" string: string is not valid UTF-8`, p["g"].V)
 	}
 	require.JSONEq(t, `["JMSXDeliveryCount", "c", "g"]`, string(view.PropertyNames))
 }
@@ -756,7 +756,7 @@ func TestPropertiesThatAreFields(t *testing.T) {
 		`JMSXGroupID string "g"`,
 		"JMSPriority int 4",
 		`JMSPriority int 4 (string "4", long 4)`,
-		"JMS_AMQP_CONTENT_TYPE error: content-type at byte 12: got int, want string",
+		"JMS_AMQP_CONTENT_TYPE error: amqpjms: content-type at byte 12: got int, want string",
 	})
 	require.NotContains(t, got, "JMSXGroupSeq int 0")
 }

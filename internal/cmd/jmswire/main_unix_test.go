@@ -24,7 +24,7 @@ func TestNameOfTwoLines(t *testing.T) {
 	code, out, errs := jmswire("", "inspect", file)
 	require.Equal(t, 1, code)
 	require.Empty(t, out)
-	require.Equal(t, "jmswire: "+shown+": message at byte 1: unexpected EOF\n", errs)
+	require.Equal(t, "jmswire: "+shown+": amqpjms: message at byte 1: unexpected EOF\n", errs)
 	require.NoError(t, os.WriteFile(file, []byte("00537740"), 0o600))
 	code, out, errs = jmswire("", "inspect", file)
 	require.Equal(t, 0, code)

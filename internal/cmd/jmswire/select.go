@@ -34,12 +34,12 @@ func selects(s streams, args []string) int {
 	}
 	parsed, err := amqpjms.ParseSelector(flags.Arg(0))
 	if err != nil {
-		s.aboutSelector(flags.Arg(0)).errorf("%s", reason(err))
+		s.aboutSelector(flags.Arg(0)).errorf("%v", err)
 		return exitUsage
 	}
 	conditions, err := conditionsOf(flags.Arg(0))
 	if err != nil {
-		s.errorf("%s", reason(err))
+		s.errorf("%v", err)
 		return exitUsage
 	}
 	for in, m := range s.messages(flags.Args()[1:], *reading, &code) {
@@ -105,7 +105,7 @@ func showSelected(where string, s amqpjms.Selector, conditions []condition, view
 func truthText(s amqpjms.Selector, view amqpjms.View) string {
 	v, err := s.Evaluate(view)
 	if err != nil {
-		return "error: " + reason(err)
+		return "error: " + err.Error()
 	}
 	if b, ok := v.Get(); ok {
 		return strconv.FormatBool(b)

@@ -44,15 +44,15 @@ func TestSelect(t *testing.T) {
 			"standard input: line 1: selected: true\n  color IS NULL             true                        color = null\n" +
 				"standard input: line 2: not selected: false\n  color IS NULL             false                       color = string \"red\"\n", ""},
 		{"unreadable property", notUTF8 + body, []string{"c = 'x'"}, 0,
-			"standard input: not selected: error: property \"c\" string: string is not valid UTF-8\n" +
-				"  c = 'x'                   error                       c = error: property \"c\" string: string is not valid UTF-8\n", ""},
+			"standard input: not selected: error: amqpjms: property \"c\" string: string is not valid UTF-8\n" +
+				"  c = 'x'                   error                       c = error: amqpjms: property \"c\" string: string is not valid UTF-8\n", ""},
 		{"truncated properties", cut + body, []string{"w = 5 OR x = 1"}, 0,
 			"standard input: selected: true\n" +
 				"  w = 5                     true                        w = long 5\n" +
-				"  x = 1                     error                       x = error: application-properties \"x\" at byte 11: unexpected EOF\n", ""},
+				"  x = 1                     error                       x = error: amqpjms: application-properties \"x\" at byte 11: unexpected EOF\n", ""},
 		{"no selector", "", nil, 2, "", "jmswire: select needs a selector\n"},
-		{"not a selector", body, []string{"a = = 1"}, 2, "", "jmswire: selector \"a = = 1\" at byte 4: unexpected \"=\"\n"},
-		{"not a message", "0053", []string{"a = 1"}, 1, "", "jmswire: standard input: message at byte 2: unexpected EOF\n"},
+		{"not a selector", body, []string{"a = = 1"}, 2, "", "jmswire: amqpjms: selector \"a = = 1\" at byte 4: unexpected \"=\"\n"},
+		{"not a message", "0053", []string{"a = 1"}, 1, "", "jmswire: standard input: amqpjms: message at byte 2: unexpected EOF\n"},
 	} {
 		code, out, errs := jmswire(test.stdin, append([]string{"select"}, test.args...)...)
 		require.Equal(t, test.code, code, test.name)
