@@ -205,7 +205,10 @@ func (b *broker) do(s *step) error {
 		return nil
 	}
 
-	if c == nil {
+	switch {
+	case c == nil && s.Consumer == "":
+		return fmt.Errorf("unknown step %q, or one that lacks its consumer: see testdata/README.md for the steps", s.Op)
+	case c == nil:
 		return fmt.Errorf("no consumer %q", s.Consumer)
 	}
 	switch s.Op {

@@ -233,7 +233,7 @@ func readText(r io.Reader) (traces []*Trace, errs []error) {
 			t = &Trace{Name: text, Source: peer, Queue: map[string]any{}}
 			traces = append(traces, t)
 		case t == nil:
-			err = errors.New("record does not start with a name")
+			err = errors.New(`record does not start with a name: start each trace with "name:", or with "{" for JSON, and remove any other text`)
 		case key == "strategy":
 			t.Strategy = text
 		case key == "kind":
