@@ -43,20 +43,22 @@ func roleOf[T string | []byte](name T) annotationRole {
 	return roleNone
 }
 
-// annotationSource returns the field that decides a message annotation, or "" if the mapping does
-// not own it. stamped reports whether every send replaces the annotation.
-func annotationSource(name string) (field string, stamped bool) {
-	switch roleOf(name) {
-	case roleNone:
-		return "", false
+// isStamped reports whether every new message replaces the annotation.
+func (r annotationRole) isStamped() bool {
+	return r != roleNone && r != roleReplyTo && r != roleReplyType
+}
+
+// field returns the field that decides an annotation that the mapping owns.
+func (r annotationRole) field() string {
+	switch r {
 	case roleKind:
-		return "Message.Body", true
+		return "Message.Body"
 	case roleTo, roleToType:
-		return "Producer.Destination", true
+		return "Producer.Destination"
 	case roleReplyTo, roleReplyType:
-		return "Message.ReplyTo", false
+		return "Message.ReplyTo"
 	}
-	return "Producer.DeliveryDelay", true
+	return "Producer.DeliveryDelay"
 }
 
 // A numberEntry is an annotation or property that the mapping writes. Unlike an [Entry], it holds
@@ -66,8 +68,6 @@ type numberEntry struct {
 	typ  wire.Type // Byte, Long or Timestamp
 	n    int64
 }
-
-func (e numberEntry) asTimestamp() numberEntry { return numberEntry{e.name, wire.Timestamp, e.n} }
 
 // value returns the number as go-amqp takes it, or nil.
 func (e numberEntry) value() any {
@@ -101,20 +101,14 @@ func (k DestinationKind) entry(name string) numberEntry {
 	return numberEntry{name, wire.Byte, int64(k.Annotation())}
 }
 
-// annotations returns the message annotations that the stamp sets.
-func (s *Stamp) annotations() (destination, delay numberEntry) {
-	delay, _ = s.delayEntries()
-	return s.Destination.Kind.entry(AnnotationDestination), delay
-}
-
 // Annotations iterates over the message annotations that the producer sets: the kind of the
 // destination, and the delay. A value is an int8, int64 or time.Time, for AMQP's byte, long and
 // timestamp, or nil to remove an annotation left by an earlier send. A [DelayProperty] is in
 // [Stamp.ApplicationProperties], and the kind of message in [Body.Outgoing].
 func (s Stamp) Annotations() iter.Seq2[string, any] {
 	return func(yield func(string, any) bool) {
-		destination, delay := s.annotations()
-		if !yield(AnnotationDestination, destination.value()) || !yield(annotationToType, nil) {
+		delay, _ := s.delayEntries()
+		if !yield(AnnotationDestination, s.Destination.Kind.entry(AnnotationDestination).value()) || !yield(annotationToType, nil) {
 			return
 		}
 		for _, e := range delayAnnotations(delay) {

@@ -9,28 +9,30 @@ import (
 
 // checkSizes returns an error if the values of a section are too long together.
 func (m *Message) checkSizes() error {
-	var annotations, properties, value sizeFloor
-	annotations.addEntries(m.Annotations)
-	properties.addEntries(m.Properties)
-	if m.Body.Value != nil {
-		value.add(m.Body.Value, 0)
-	}
-	for _, sequence := range m.Body.Sequences { // they are joined
-		value.addList(sequence, 0)
-	}
-	value.n += uint64(m.Body.dataLen())
-	if value.n > 0 { // otherwise there is nothing large to allocate, and appendSections checks More
-		value.n += uint64(max(m.More, 0))
-	}
-	switch {
+	switch annotations, properties, body := m.leastSizes(); {
 	case annotations.n > maxContent:
 		return tooLong(SectionMessageAnnotations.String(), annotations.bytes())
 	case properties.n > maxContent:
 		return tooLong(SectionApplicationProperties.String(), properties.bytes())
-	case value.n > maxContent:
-		return tooLong("body", value.bytes())
+	case body.n > maxContent:
+		return tooLong("body", body.bytes())
 	}
 	return nil
+}
+
+// leastSizes returns the sizes that three sections have at least. Several body sections become one.
+func (m *Message) leastSizes() (annotations, properties, body sizeFloor) {
+	annotations.addEntries(m.Annotations)
+	properties.addEntries(m.Properties)
+	body.n = uint64(m.Body.dataLen())
+	body.add(m.Body.Value, 0)
+	for _, sequence := range m.Body.Sequences {
+		body.addList(sequence, 0)
+	}
+	if body.n > 0 { // otherwise there is nothing large to allocate, and appendSections checks More
+		body.n += uint64(max(m.More, 0))
+	}
+	return annotations, properties, body
 }
 
 // dataLen returns the length of the data sections together.
@@ -46,14 +48,8 @@ func (m *Message) leastSize() int {
 	if m == nil {
 		return 0
 	}
-	s := sizeFloor{n: uint64(m.Body.dataLen())}
-	for _, sequence := range m.Body.Sequences {
-		s.addList(sequence, 0)
-	}
-	s.add(m.Body.Value, 0)
-	s.addEntries(m.Properties)
-	s.addEntries(m.Annotations)
-	s.n += uint64(len(m.Type.v)) + uint64(len(m.GroupID.v)) + uint64(len(m.ReplyToGroupID.v))
+	annotations, properties, s := m.leastSizes()
+	s.n += annotations.n + properties.n + uint64(len(m.Type.v)) + uint64(len(m.GroupID.v)) + uint64(len(m.ReplyToGroupID.v))
 	return s.bytes()
 }
 

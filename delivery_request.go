@@ -89,11 +89,15 @@ func (s spelling) end(v Value, start int64) int64 {
 	return math.MaxInt64
 }
 
-// Endings of the error of ignoredAt.
-const (
-	adviceToDelay     = ": use Producer.DeliveryDelay"
-	adviceForKnownJob = ": remove the property " + propertyJobID
-)
+const adviceForKnownJob = ": remove the property " + propertyJobID
+
+// advice returns the end of the error of ignoredAt, for a peer that delays in this form.
+func (f DelayForm) advice() string {
+	if !f.written() {
+		return ""
+	}
+	return ": use Producer.DeliveryDelay"
+}
 
 // ignoredAt returns the error for a request that the peer would ignore.
 func (s spelling) ignoredAt(p *Peer, advice string) error {

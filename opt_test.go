@@ -39,7 +39,7 @@ func TestRefusedOptNamesItsMethods(t *testing.T) {
 		"MapBody":             func(v any) error { return errorOnly(MapBody(map[string]any{"k": v})) },
 		"StreamBody":          func(v any) error { return errorOnly(StreamBody([]any{v})) },
 		"SelectorLiteral":     func(v any) error { return errorOnly(SelectorLiteral(v)) },
-		"Message.Properties":  func(v any) error { return withConvertedTypes(compose(Message{Properties: []Entry{{"p", v}}})) },
+		"Message.Properties":  func(v any) error { return compose(Message{Properties: []Entry{{"p", v}}}) },
 		"Message.Annotations": func(v any) error { return compose(Message{Annotations: []Entry{{"x-a", v}}}) },
 	} {
 		t.Run(name, func(t *testing.T) {

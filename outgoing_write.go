@@ -1,7 +1,6 @@
 package amqpjms
 
 import (
-	"maps"
 	"time"
 
 	"github.com/Azure/go-amqp"
@@ -12,18 +11,43 @@ import (
 
 // dropsAnnotation reports whether a message annotation is left out.
 func (e *edits) dropsAnnotation(name string, value any) bool {
-	return e.past.outdatesAnnotation(name) || e.dropsNulls && ValueOf(name, value).IsNull()
+	return e.past != 0 && e.past.outdatesAnnotation(name) || e.dropsNulls && ValueOf(name, value).IsNull()
 }
 
-// applyTo writes the body, and removes the properties, of a message that the caller owns. It does not write to the maps
-// of m, which other messages can share. The caller writes the header, the fields and the annotations with its own.
-func (e *edits) applyTo(m *amqp.Message) {
+// applyTo writes the body, properties and annotations of d to m. It does not write to the maps of m, which other messages
+// can share. to is the kind of a new message's destination. The caller writes the header and the fields.
+func (e *edits) applyTo(m *amqp.Message, d *draft, to DestinationKind) {
 	e.past.removeFrom(m)
 	if e.textAsData {
 		e.body.moveTextToData()
 	}
 	if e.hasBody {
 		m.Data, m.Sequence, m.Value = e.body.Data, e.body.Sequences, e.body.Value
+	}
+	if !d.isNew() && len(m.Annotations) == 0 && e.delay.name == "" && e.body.Annotation == nil {
+		return // keep even an empty section
+	}
+	a := make(amqp.Annotations, len(m.Annotations)+3)
+	for key, value := range m.Annotations {
+		name, _ := textFrom(key)
+		role := roleOf(name)
+		isReplaced := role >= roleDelay || role == roleKind && e.body.Annotation != nil || d.isNew() && role.isStamped()
+		if !isReplaced && !e.dropsAnnotation(name, value) {
+			a[key] = value
+		}
+	}
+	if to.valid() {
+		a[AnnotationDestination] = to.Annotation()
+	}
+	if e.delay.name != "" {
+		a[e.delay.name] = e.delay.value()
+	}
+	if e.body.Annotation != nil {
+		a[AnnotationMessageKind] = e.body.Annotation
+	}
+	m.Annotations = a
+	if len(a) == 0 {
+		m.Annotations = nil
 	}
 }
 
@@ -36,23 +60,7 @@ func (d *draft) copy() (*amqp.Message, error) {
 	m := d.decoded
 	out := &amqp.Message{Format: m.Format, Header: e.header.MessageHeader(), Annotations: m.Annotations, Properties: m.Properties,
 		ApplicationProperties: m.ApplicationProperties, Data: m.Data, Value: m.Value, Sequence: m.Sequence, Footer: m.Footer}
-	e.applyTo(out)
-	if len(m.Annotations) > 0 || e.delay.name != "" { // otherwise keep an empty section
-		out.Annotations = edited(m.Annotations, 1, func(a amqp.Annotations) {
-			if e.past != 0 || e.dropsNulls {
-				maps.DeleteFunc(a, func(key, value any) bool { name, _ := textFrom(key); return e.dropsAnnotation(name, value) })
-			}
-			for _, delay := range delayAnnotations(e.delay) {
-				deleteAnnotation(a, delay.Name)
-				if delay.Value != nil {
-					a[delay.Name] = delay.Value
-				}
-			}
-		})
-	}
-	if e.body.Annotation != nil {
-		setAnnotation(out, e.body.Annotation, AnnotationMessageKind)
-	}
+	e.applyTo(out, d, UnknownKind)
 	if ms, ok := e.expiry.Get(); ok {
 		editProperties(out, func(p *amqp.MessageProperties) {
 			p.AbsoluteExpiryTime = Opt[time.Time]{time.UnixMilli(ms).UTC(), ms != 0}.pointer()

@@ -44,7 +44,7 @@ func TestClientSendsNamedTypes(t *testing.T) {
 		for _, value := range []any{time.Second, json.Number("1"), amqp.Symbol("s"), uint(1), region("\xff")} {
 			require.ErrorContains(t, send(value, amqpjms.Body{}), `property "p"`, "%T", value)
 		}
-		require.ErrorContains(t, send(uint(1), amqpjms.Body{}), "want bool, int, int8")
-		require.ErrorContains(t, send(amqpjms.NewID(), amqpjms.Body{}), "want bool, int, int8, int16, int32, int64, float32, float64, string or nil: use its String method")
+		require.ErrorContains(t, send(uint(1), amqpjms.Body{}), "want bool, int8")
+		require.ErrorContains(t, send(amqpjms.NewID(), amqpjms.Body{}), "want bool, int8, int16, int32, int64, float32, float64, string or nil: use its String method")
 	})
 }
