@@ -111,7 +111,7 @@ func (s Stamp) Annotations() iter.Seq2[string, any] {
 		if !yield(AnnotationDestination, s.Destination.Kind.entry(AnnotationDestination).value()) || !yield(annotationToType, nil) {
 			return
 		}
-		for _, e := range delayAnnotations(delay) {
+		for _, e := range appendDelayAnnotations(make([]Entry, 0, annotationForms), delay) {
 			if !yield(e.Name, e.Value) {
 				return
 			}

@@ -53,8 +53,8 @@ func (e *edits) applyTo(m *amqp.Message, d *draft, to DestinationKind) {
 
 // copy returns the copy of a decoded message.
 func (d *draft) copy() (*amqp.Message, error) {
-	e, err := d.edits()
-	if err != nil {
+	var e edits
+	if err := d.decide(&e); err != nil {
 		return nil, err
 	}
 	m := d.decoded
@@ -83,14 +83,15 @@ type additions struct {
 }
 
 // appendCopy appends the copy of an encoded message to dst. It makes the bytes of every forwarded or resent message and of
-// every dead letter. It can change d.raw, but not the bytes that d.raw holds.
-func (d *draft) appendCopy(dst []byte, a *additions) ([]byte, error) {
-	e, err := d.edits()
-	if err != nil {
+// every dead letter. a is nil for a Forwarder. It can change d.raw, but not the bytes that d.raw holds.
+func (d *draft) appendCopy(dst []byte, a *additions) (_ []byte, err error) {
+	var e edits
+	if err := d.decide(&e); err != nil {
 		return dst, err
 	}
-	m, delays := d.raw, delayAnnotations(e.delay)
-	c := Change{Header: Some(e.header), DropDeliveryAnnotations: true}
+	var c Change
+	m := d.raw
+	c.Header.v, c.Header.ok, c.DropDeliveryAnnotations = e.header, true, true
 	c.Annotations, c.ApplicationProperties = make([]Entry, 0, 8), make([]Entry, 0, 4)
 	if e.past != 0 || e.dropsNulls { // the last entry of a name counts, so these come first
 		c.Annotations = e.appendEntries(c.Annotations, SectionMessageAnnotations, m.MessageAnnotations)
@@ -101,7 +102,7 @@ func (d *draft) appendCopy(dst []byte, a *additions) ([]byte, error) {
 	if e.past&wasDelayedAnew != 0 { // it may be in a malformed section, which the Change then reports
 		c.ApplicationProperties = append(c.ApplicationProperties, Entry{Name: propertyScheduledDelay})
 	}
-	c.Annotations, c.ApplicationProperties = append(c.Annotations, delays[:]...), append(c.ApplicationProperties, a.properties...)
+	c.Annotations = appendDelayAnnotations(c.Annotations, e.delay)
 	if e.hasBody {
 		_, _, rest := m.firstSection()
 		section, _ := e.body.appendSections(nil, 0) // empty, or shorter than it was
@@ -124,6 +125,7 @@ func (d *draft) appendCopy(dst []byte, a *additions) ([]byte, error) {
 		return dst, err
 	}
 	c.Annotations = append(c.Annotations, Entry{AnnotationDestination, a.to.Kind.Annotation()})
+	c.ApplicationProperties = append(c.ApplicationProperties, a.properties...)
 	if e.dropsUserID {
 		c.Fields[FieldUserID] = nil
 	}
