@@ -42,6 +42,29 @@ func TestTextWithAByteOrderMark(t *testing.T) {
 	}
 }
 
+func TestTextFromWindowsTools(t *testing.T) {
+	const textTrace = "peer: X 1\n\nname: t\nstrategy: shared\nsteps:\n  enqueue 1\n"
+	trace := fmt.Sprintf(jsonTrace, "int", `, {"op": "idle"}`)
+	for name, save := range map[string]func(string) string{
+		"line ends converted twice": func(text string) string { return strings.ReplaceAll(text, "\n", "\r\r\n") },
+		"a final Ctrl-Z":            func(text string) string { return text + "\x1a" },
+		"marks of joined files":     func(text string) string { return strings.ReplaceAll(text, "\n", "\r\n\ufeff") },
+	} {
+		for _, row := range [][2]string{{"inspect", "0000: 0053 7740  .Sw@\n"}, {"groups", textTrace}, {"groups", trace + trace}} {
+			t.Run(name+"/"+row[0], func(t *testing.T) {
+				require.Equal(t, succeeds(t, row[1], row[0]), succeeds(t, save(row[1]), row[0]))
+			})
+		}
+	}
+}
+
+func TestSendDropsOnlyByteOrderMarks(t *testing.T) {
+	const text = "8=FIX.4.4\x019=5\x01\r\r\n\x02b\x03\x04\x1a" // formats such as FIX need their control characters
+	b := &amqptest.Broker{Product: artemis}
+	succeeds(t, "\ufeff"+strings.ReplaceAll(text, "\n", "\n\ufeff"), "send", serve(t, b), "q")
+	require.Contains(t, string(b.Messages("q")[0]), text)
+}
+
 func TestOtherEncodingsAreRefused(t *testing.T) {
 	b := &amqptest.Broker{Product: artemis}
 	url := serve(t, b)
