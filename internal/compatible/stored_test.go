@@ -105,3 +105,21 @@ func TestEmbeddingLosesNoFieldSilently(t *testing.T) {
 	assert.ErrorContains(t, json.Unmarshal([]byte(`{"Name":"a","Weight":3}`), &route), `unknown field "Weight"`)
 	assert.ErrorContains(t, xml.Unmarshal([]byte(`<r><Name>a</Name><Weight>3</Weight></r>`), &route), `"Weight": unknown`)
 }
+
+// Gob stores the name of a type that an interface holds, so this file needs the step in CHANGELOG.md.
+func TestReceiverInAnInterface(t *testing.T) {
+	gob.RegisterName("github.com/amqpjms/amqpjms.Receiver", amqpjms.Consumer{})
+	data, err := os.ReadFile(storedDir + "99da3d5-receiver.gob")
+	require.NoError(t, err)
+	var stored struct {
+		Held any
+		Own  int
+	}
+	require.NoError(t, gob.NewDecoder(bytes.NewReader(data)).Decode(&stored))
+	assert.Equal(t, amqpjms.Consumer{
+		Peer:        amqpjms.Peer{Product: "ActiveMQ Artemis", QueuePrefix: "q/"},
+		Destination: amqpjms.Destination{Kind: amqpjms.Topic, Name: "news"},
+		NodeDefault: amqpjms.Persistent,
+	}, stored.Held)
+	assert.Equal(t, 7, stored.Own)
+}
