@@ -246,7 +246,7 @@ func (b *broker) do(s *step) error {
 			}
 		}
 	default:
-		return fmt.Errorf("unknown step %q", s.Op)
+		return fmt.Errorf("unknown step %q: see testdata/README.md for the steps", s.Op)
 	}
 	return nil
 }

@@ -177,6 +177,12 @@ func readJSON(data []byte) (traces []*Trace, errs []error) {
 		err := d.Decode(&raw)
 		begin := at + len(data[at:]) - len(bytes.TrimLeft(data[at:], " \t\r\n"))
 		line := 1 + bytes.Count(data[:begin], []byte("\n"))
+		if syntax := (*json.SyntaxError)(nil); errors.As(err, &syntax) {
+			// Offset counts the wrong byte too. A missing bracket shows only in a later trace, so name the start as well.
+			if wrong := 1 + bytes.Count(data[:at+max(int(syntax.Offset)-1, 0)], []byte("\n")); wrong > line {
+				line, err = wrong, fmt.Errorf("%w (the trace starts in line %d)", err, line)
+			}
+		}
 		if err == nil {
 			at += int(d.InputOffset())
 			t := new(Trace)

@@ -36,7 +36,7 @@ func TestGroupsCommand(t *testing.T) {
 		{"quiet", fmt.Sprintf(jsonTrace, "int", `, {"op": "idle"}`), "-q", "one: as recorded\n1 traces: 1 as recorded", "", 0},
 		{"unknown field", strings.Replace(fmt.Sprintf(jsonTrace, "int", ""), `"kind"`, `"kink"`, 1), "", "", `unknown field "kink"`, 1},
 		{"unknown type", fmt.Sprintf(jsonTrace, "inch", delivered), "", "", `unknown type "inch"`, 1},
-		{"unknown action", fmt.Sprintf(jsonTrace, "int", `, {"op": "dance", "consumer": "c1"}`), "", "", `unknown step "dance"`, 1},
+		{"unknown action", fmt.Sprintf(jsonTrace, "int", `, {"op": "dance", "consumer": "c1"}`), "", "", `unknown step "dance": see testdata/README.md`, 1},
 		{"misspelled action", fmt.Sprintf(jsonTrace, "int", `, {"op": "ENQUEUE", "id": 9}`), "", "", `unknown step "ENQUEUE"`, 1},
 		{"text before JSON", "```json\n" + fmt.Sprintf(jsonTrace, "int", ""), "", "", "remove any other text", 1},
 		{"unknown strategy", strings.Replace(fmt.Sprintf(jsonTrace, "int", ""), `"shared"`, `"both"`, 1), "", "", `unknown strategy "both"`, 1},
