@@ -82,7 +82,7 @@ func takeoverCases(b broker) []takeoverCase {
 		{"shared with an id and dots", javaSubscriber{id: "billing*", name: springName, shared: true}, takeover.missesBacklog},
 		{"shared without an id", javaSubscriber{name: "sales*", shared: true}, takeover.missesBacklog},
 		{"selector on properties", selecting("n = 1", false), takeover.keepsBacklog},
-		{"selector on JMSXGroupID", selecting("JMSXGroupID IS NULL", b.product == brokerJ().product), takeover.deletesBacklog},
+		{"selector on JMSXGroupID", selecting("JMSXGroupID IS NULL", b.product != activeMQ().product), takeover.deletesBacklog},
 		{"AnySelector on properties", selecting("n % 2 = 1", true), takeover.keepsBacklog},
 		// "OR n = 1" selects the messages even where Qpid JMS's selector cannot see these fields, as on Artemis topics.
 		{"selector on JMSPriority", selecting("(JMSPriority = 4 OR n = 1)", b.product == artemis().product), takeover.deletesBacklog},
