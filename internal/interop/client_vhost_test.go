@@ -56,9 +56,11 @@ func TestClientVirtualHostAtRabbitMQ(t *testing.T) {
 	all, clerk := "amqp://all:secret@"+s.hostPort, "amqp://clerk:secret@"+s.hostPort
 	requirePathIsVirtualHost(t, installedRabbitMQ(), all, "vhost:shop")
 	for _, url := range []string{clerk + "/shop", clerk + "?amqp.vhost=vhost:shop", all + "/%2F"} {
-		require.False(t, dialService(t, url, amqpjms.ClientOptions{}).log.contains("default virtual host"), url)
+		require.True(t, dialService(t, url, amqpjms.ClientOptions{}).Connected(), url)
 	}
-	require.True(t, dialService(t, all, amqpjms.ClientOptions{Conn: amqp.ConnOptions{HostName: "shop"}}).log.contains("default virtual host"))
+	require.True(t, dialService(t, all, amqpjms.ClientOptions{Conn: amqp.ConnOptions{HostName: "mq.example.com"}}).Connected())
+	_, ignored := amqpjms.Dial(patiently(t), all, &amqpjms.ClientOptions{Conn: amqp.ConnOptions{HostName: "shop"}})
+	require.ErrorContains(t, ignored, "default virtual host")
 	for _, url := range []string{all + "/missing", clerk + "/%2F"} {
 		_, err := amqpjms.Dial(patiently(t), url, nil)
 		t.Log(err)
