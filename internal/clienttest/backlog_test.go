@@ -70,7 +70,7 @@ func TestRefusedDurableSelectorWarnsOfBacklog(t *testing.T) {
 		} else {
 			require.ErrorAs(t, err, new(*amqpjms.ValueError))
 		}
-		require.Equal(t, r.warns, strings.HasSuffix(err.Error(), "can delete its backlog, so first read docs/selectors.md"), "%v", err)
+		require.Equal(t, r.warns, strings.HasSuffix(err.Error(), "set Consumer.AnySelector, because a change can delete its backlog (see docs/selectors.md)"), "%v", err)
 		require.Zero(t, g.frames("attach", ""))
 	})
 }

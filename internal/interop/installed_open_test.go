@@ -94,3 +94,34 @@ func TestOpenAtSessionLimit(t *testing.T) {
 		assert.ErrorAs(t, err, new(*amqp.ConnError))
 	}, installedBrokerJ(), installedRabbitMQ())
 }
+
+func TestOwnConnectionWithoutAPeer(t *testing.T) {
+	t.Run("Classic", func(t *testing.T) {
+		s := installedActiveMQ().site(t)
+		a, topic := startApp(t, s.url()), s.topic(t, s.name)
+		var receivers []*amqp.Receiver
+		for _, from := range []amqpjms.Destination{topic.destination, amqpjms.Queue.Named("topic://" + s.name)} {
+			receivers = append(receivers, must(amqpjms.Consumer{Destination: from}.Open(patiently(t), s.conn, 1, 1)).Receiver)
+		}
+		a.must(t, command{Op: "subscribe", Consumer: "java", Destination: &topic.jms})
+		p := amqpjms.Producer{Destination: topic.destination}
+		_, err := p.Link()
+		require.ErrorIs(t, err, amqpjms.ErrUnsupported)
+
+		p.Peer, _ = amqpjms.DetectPeer(s.conn.Properties())
+		l := must(p.Link())
+		require.NoError(t, amqpjms.Send(patiently(t), must(s.session.NewSender(patiently(t), l.Address, must(l.SenderOptions()))), text("news")))
+		require.Equal(t, jms("news").String(), a.must(t, command{Op: "receive", Consumer: "java"}).Message.Body.String())
+		for _, r := range receivers {
+			require.Equal(t, "news", must(r.Receive(patiently(t), nil)).Value)
+		}
+	})
+	t.Run("RabbitMQ", func(t *testing.T) {
+		s := installedRabbitMQ().site(t)
+		c := amqpjms.Consumer{Destination: amqpjms.Queue.Named(s.name)}
+		_, err := c.Open(patiently(t), s.conn, 1, 1)
+		require.ErrorContains(t, err, "amqp:not-found")
+		s.transmit(t, s.queue(t, s.name).destination, text("declared"))
+		require.Equal(t, "declared", must(must(c.Open(patiently(t), s.conn, 1, 1)).Receiver.Receive(patiently(t), nil)).Value)
+	})
+}
