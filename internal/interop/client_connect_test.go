@@ -111,7 +111,7 @@ func TestClientFailsOver(t *testing.T) {
 
 		in.attached(t, 2)
 		c.request(t, q, amqpjms.Destination{}, 1)
-		assert.Equal(t, s.broker.peer, c.Peer())
+		assert.Equal(t, s.broker.clientPeer(), c.Peer())
 		assert.True(t, dialService(t, "amqp://"+first.hostPort, o).Connected())
 	}, installed()...)
 }

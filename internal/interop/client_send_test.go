@@ -19,7 +19,7 @@ import (
 func TestClientSendsAndConsumes(t *testing.T) {
 	onQueues(t, func(t *testing.T, s *site, q node) {
 		c := s.service(t)
-		assert.Equal(t, s.broker.peer, c.Peer())
+		assert.Equal(t, s.broker.clientPeer(), c.Peer())
 		in := c.mailbox(t, q.consumer())
 		for _, size := range []int{0, 300, 70_000, 1 << 20} {
 			text := strings.Repeat("x", size)

@@ -108,8 +108,10 @@ func (s protocolSite) rabbitRecipes(t *testing.T) {
 	c := s.service(t)
 	t.Run("text", func(t *testing.T) {
 		const encoded = "\x00Sw\xa1\x09" + convertedText
-		assert.Equal(t, [2]string{encoded, encoded}, s.readText(t, c, amqpjms.NewText(convertedText)))
-		assert.Equal(t, [2]string{convertedText, convertedText}, s.readText(t, c, protocolText()))
+		withPeer := s.serviceWith(t, amqpjms.ClientOptions{Peer: amqpjms.RabbitMQ()})
+		assert.Equal(t, [2]string{convertedText, convertedText}, s.readText(t, c, amqpjms.NewText(convertedText)))
+		assert.Equal(t, [2]string{encoded, encoded}, s.readText(t, withPeer, amqpjms.NewText(convertedText)))
+		assert.Equal(t, [2]string{convertedText, convertedText}, s.readText(t, withPeer, protocolText()))
 	})
 	t.Run("STOMP requester", func(t *testing.T) {
 		requester := dialSTOMP(t, s.stomp)
