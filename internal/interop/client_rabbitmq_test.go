@@ -52,6 +52,64 @@ func TestClientSendsToExchangeByReceivedName(t *testing.T) {
 	})
 }
 
+func TestClientTextReachesEachReaderOnRabbitMQ(t *testing.T) {
+	onRabbitMQ(t, func(t *testing.T, s *site) { textReachesEachReader(t, s, s.node(t, "queue")) })
+}
+
+// textReachesEachReader requires that AMQP 0-9-1 reads a Client's text as it is, and Qpid JMS reads a TextMessage.
+func textReachesEachReader(t *testing.T, s *site, q node) {
+	const order = `{"order": 1}`
+	c := s.service(t)
+	c.sendTexts(t, q, order)
+	var read struct{ Body string }
+	mustUnmarshal([]byte(s.basic091(t, q.destination.Name)), &read)
+	require.Equal(t, order, read.Body)
+
+	labeled := amqpjms.NewText(order)
+	labeled.Body.ContentType = "application/json"
+	c.send(t, q.producer(), labeled)
+	c.sendTexts(t, q, "", "é😀")
+	a, from := startApp(t, s.url()), destination("queue", s.broker.address(t, q.destination))
+	a.must(t, command{Op: "subscribe", Consumer: "reader", Destination: &from})
+	for _, want := range []string{order, "", "é😀"} {
+		got := a.must(t, command{Op: "receive", Consumer: "reader"}).Message
+		require.NotNil(t, got, "Java did not receive %q", want)
+		require.Equal(t, "text", got.Type)
+		require.Equal(t, jms(want).String(), got.Body.String())
+	}
+}
+
+func TestClientReportsUnroutableCommand(t *testing.T) {
+	onRabbitMQ(t, func(t *testing.T, s *site) {
+		c, q, exchange, m := s.service(t), s.node(t, "queue"), "/exchanges/"+s.name, amqpjms.NewText("command")
+		s.management.request(t, "PUT", exchange, map[string]any{"type": "direct", "durable": true})
+		s.management.request(t, "POST", "/bindings", map[string]any{
+			"source": s.name, "destination_queue": q.destination.Name, "binding_key": "order.new", "arguments": map[string]any{},
+		})
+		c.send(t, q.producer(), m)
+		in := c.mailbox(t, q.consumer())
+		received := in.next(t)
+		in.stop()
+		eachCall := func(to amqpjms.Destination) []error {
+			_, sent := c.Send(patiently(t), amqpjms.Producer{Destination: to}, m)
+			_, sentAll := c.SendAll(patiently(t), amqpjms.Producer{Destination: to}, []*amqpjms.Message{m})
+			return []error{sent, sentAll, c.Resend(patiently(t), to, received, nil), c.Forward(patiently(t), to, received)}
+		}
+		require.NoError(t, errors.Join(eachCall(amqpjms.Topic.Named(exchange+"/order.nwe"))...), "a broadcast needs no listener")
+		for _, err := range eachCall(amqpjms.Queue.Named(exchange + "/order.nwe")) {
+			require.ErrorIs(t, err, amqpjms.ErrNotSent)
+			require.ErrorContains(t, err, "routing key")
+		}
+		require.False(t, c.log.contains("WARN"), c.log.tail())
+
+		errs, a := eachCall(amqpjms.Queue.Named(exchange+"/order.new")), startApp(t, s.url())
+		for _, err := range errs {
+			require.NoError(t, err)
+			require.Equal(t, jms("command").String(), a.receive(t, q.jms).Body.String())
+		}
+	})
+}
+
 func TestClientConsumesStreamAcrossCuts(t *testing.T) {
 	t.Parallel()
 	onRabbitMQ(t, func(t *testing.T, s *site) {

@@ -5,12 +5,14 @@ package interop
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -226,4 +228,93 @@ func TestClientRequestWhoseIDBecomesAUUID(t *testing.T) {
 			require.Equal(t, "42", string(must(reply.Payload())))
 		}
 	}, installedBrokerJ())
+}
+
+// A plain go-amqp requester does not say whether its reply-to is a queue or a topic.
+func TestReplyReachesPlainRequesterOnArtemis(t *testing.T) {
+	s := installedArtemis().site(t)
+	c, m := s.service(t), amqpjms.NewText("re")
+	anonymous := must(s.session.NewSender(patiently(t), "", nil))
+	ownConnection := func(request amqpjms.View, link func(amqpjms.Producer) *amqp.Sender) error {
+		reply, to, err := request.Reply(amqpjms.CorrelationIDFirst)
+		require.NoError(t, err)
+		p := amqpjms.Producer{Peer: amqpjms.Artemis(), Destination: to}
+		reply.Value = "re"
+		prepare(t, p, reply)
+		return amqpjms.Send(patiently(t), link(p), reply)
+	}
+	responders := map[string]func(amqpjms.View) error{
+		"Client.Reply": func(v amqpjms.View) error { return c.Reply(patiently(t), v, m) },
+		"Tx.Reply": func(v amqpjms.View) error {
+			return c.Transact(patiently(t), func(tx *amqpjms.Tx) error { return tx.Reply(v, m) })
+		},
+		"View.Reply, anonymous link": func(v amqpjms.View) error {
+			return ownConnection(v, func(amqpjms.Producer) *amqp.Sender { return anonymous })
+		},
+		"View.Reply, Producer.Link": func(v amqpjms.View) error {
+			return ownConnection(v, func(p amqpjms.Producer) *amqp.Sender {
+				l := must(p.Link())
+				return must(s.session.NewSender(patiently(t), l.Address, must(l.SenderOptions())))
+			})
+		},
+	}
+	receiver := func(address string, capabilities ...string) *amqp.Receiver {
+		return must(s.session.NewReceiver(patiently(t), address, &amqp.ReceiverOptions{DynamicAddress: address == "", SourceCapabilities: capabilities}))
+	}
+	temporaryTopic := func() *amqp.Receiver {
+		maker := must(s.session.NewSender(patiently(t), "", &amqp.SenderOptions{DynamicAddress: true, TargetCapabilities: []string{"temporary-topic"}}))
+		return receiver(maker.Address(), "temporary-topic")
+	}
+	queue, topic := s.node(t, "requests"), s.topic(t, s.name)
+	inboxes := map[amqpjms.Destination]*mailbox{queue.destination: c.mailbox(t, queue.consumer()), topic.destination: c.mailbox(t, topic.consumer())}
+	ask := func(t *testing.T, to node, replyTo string, respond func(amqpjms.View) error) {
+		s.transmit(t, to.destination, &amqp.Message{Properties: &amqp.MessageProperties{MessageID: "1", ReplyTo: &replyTo}, Value: "request"})
+		request := inboxes[to.destination].next(t)
+		require.Equal(t, to.destination.Kind.Named(replyTo), must(request.ReplyTo()))
+		require.NoError(t, respond(request))
+	}
+	expect := func(t *testing.T, r *amqp.Receiver) {
+		reply, err := r.Receive(limitedTo(t, patience), nil)
+		require.NoError(t, err)
+		require.Equal(t, "1", reply.Properties.CorrelationID)
+	}
+	for responder, respond := range responders {
+		for name, row := range map[string]struct {
+			open  func() *amqp.Receiver
+			after []node
+		}{
+			"dynamic queue":   {func() *amqp.Receiver { return receiver("") }, []node{queue, topic}},
+			"named queue":     {func() *amqp.Receiver { return receiver(rand.Text(), "queue") }, []node{queue, topic}},
+			"temporary topic": {temporaryTopic, []node{topic}},
+			"named multicast": {func() *amqp.Receiver { return receiver(rand.Text()) }, []node{topic}},
+			"multicast beside a queue": {func() *amqp.Receiver {
+				r := receiver(rand.Text(), "topic")
+				s.transmit(t, amqpjms.Queue.Named(r.Address()), text("creates the queue"))
+				return r
+			}, []node{topic}},
+		} {
+			for _, to := range row.after {
+				t.Run(responder+"/"+name+"/request to a "+to.destination.Kind.String(), func(t *testing.T) {
+					r := row.open()
+					ask(t, to, r.Address(), respond)
+					expect(t, r)
+				})
+			}
+		}
+		t.Run(responder+"/a queue that does not exist yet", func(t *testing.T) {
+			name := rand.Text()
+			ask(t, queue, name, respond)
+			expect(t, receiver(name))
+		})
+	}
+	t.Run("Qpid JMS reads the reply", func(t *testing.T) {
+		replies := s.node(t, "replies")
+		a := startApp(t, s.url())
+		a.must(t, command{Op: "subscribe", Consumer: "replies", Destination: &replies.jms})
+		ask(t, topic, replies.destination.Name, responders["Client.Reply"])
+		got := a.must(t, command{Op: "receive", Consumer: "replies"}).Message
+		require.NotNil(t, got)
+		require.Equal(t, jms("re").String(), got.Body.String())
+		require.Equal(t, replies.jms.String(), got.JMSDestination.String())
+	})
 }

@@ -60,7 +60,7 @@ func TestOldRabbitMQKeepsMessagesAcrossARestart(t *testing.T) {
 	server := rabbitMQ3().own(t)
 	admin := rabbitMQ3().dial(t, server.hostPort)
 	c, classic, quorum := admin.service(t), admin.declareBy091(t, "classic"), admin.declareBy091(t, "quorum")
-	require.Equal(t, amqpjms.RabbitMQ3(), c.Peer())
+	require.Equal(t, rabbitMQ3().clientPeer(), c.Peer())
 	in := c.mailbox(t, classic.consumer())
 	stamp := c.send(t, quorum.producer(), amqpjms.NewText("before"))
 	time.Sleep(quorumQueueSaved)
@@ -72,6 +72,8 @@ func TestOldRabbitMQKeepsMessagesAcrossARestart(t *testing.T) {
 	assert.Equal(t, "before", textIn(kept))
 	assert.Equal(t, stamp.MessageID, must(kept.MessageID()))
 }
+
+func TestOldRabbitMQGivesTextToEachReader(t *testing.T) { onOldRabbitMQ(t, textReachesEachReader) }
 
 // About one end of a session in 200 gets no answer.
 func TestOldRabbitMQCanAlwaysBeDialed(t *testing.T) {
