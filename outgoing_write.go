@@ -124,7 +124,7 @@ func (d *draft) appendCopy(dst []byte, a *additions) (_ []byte, err error) {
 	if c.Fields[FieldTo], err = d.to.Address(a.to); err != nil {
 		return dst, err
 	}
-	c.Annotations = append(c.Annotations, Entry{AnnotationDestination, a.to.Kind.Annotation()})
+	c.Annotations = append(c.Annotations, Entry{AnnotationDestination, a.to.Kind.entry(AnnotationDestination).value()})
 	c.ApplicationProperties = append(c.ApplicationProperties, a.properties...)
 	if e.dropsUserID {
 		c.Fields[FieldUserID] = nil
