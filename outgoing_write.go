@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/goamqp"
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
@@ -66,11 +67,9 @@ func (d *draft) copy() (*amqp.Message, error) {
 			p.AbsoluteExpiryTime = Opt[time.Time]{time.UnixMilli(ms).UTC(), ms != 0}.pointer()
 		})
 	}
-	sections, err := writable(out, true)
-	if err != nil {
+	if err := makeWritable(out, goamqp.Writer{}, true); err != nil {
 		return nil, err
 	}
-	sections.Put(out)
 	return out, nil
 }
 
@@ -163,8 +162,8 @@ func (e *edits) appendEntries(entries []Entry, kind SectionKind, section []byte)
 	return entries
 }
 
-// longOrString converts a timestamp, a uuid, or a described long or string, such as Service Bus's TimeSpan and Uri. It
-// returns nil for any other value. A [Value] reads the result as it reads the original.
+// longOrString converts a timestamp or a uuid, which may be described, and a described long or string, such as Service
+// Bus's TimeSpan and Uri. It returns nil for any other value.
 func (v RawValue) longOrString() any {
 	switch r := wire.NewReader(v); r.Next() {
 	case wire.Timestamp:
@@ -176,6 +175,8 @@ func (v RawValue) longOrString() any {
 		r.Descriptor()
 		if t := r.Next(); t == wire.Long || t == wire.String {
 			return RawValue(r.Value())
+		} else if t != wire.Described {
+			return RawValue(r.Value()).longOrString()
 		}
 	}
 	return nil
