@@ -128,14 +128,18 @@ func (p nativePair) schedulerMovesExpiration(t *testing.T) {
 	assert.Greater(t, must(p.receive(t, q).view.Expiration())-stamp.Expiration, nativeDelay.Milliseconds()/2)
 }
 
-// zeroTimeResent resends a message whose expiry is Go's zero time. That means never, but a core client takes it for a past time.
+// zeroTimeResent resends and forwards a message whose expiry is Go's zero time. That means never, but a core client takes it for a past time.
 func (p nativePair) zeroTimeResent(t *testing.T) {
 	from, to := p.own(t, "-from"), p.own(t, "-to")
 	p.transmit(t, from.destination, &amqp.Message{Value: "x", Properties: &amqp.MessageProperties{AbsoluteExpiryTime: new(time.Time)}})
 	v := p.receive(t, from).view
 	require.Negative(t, must(v.Expiration()))
-	require.NoError(t, p.service(t).Resend(patiently(t), to.destination, v, nil))
-	got := p.app.receive(t, to.jms)
-	assert.Equal(t, `string "x"`, got.Body.String())
-	assert.Equal(t, "long 0", got.JMSExpiration.String())
+	c := p.service(t)
+	require.NoError(t, c.Resend(patiently(t), to.destination, v, nil))
+	require.NoError(t, c.Forward(patiently(t), to.destination, v))
+	for range 2 {
+		got := p.app.receive(t, to.jms)
+		assert.Equal(t, `string "x"`, got.Body.String())
+		assert.Equal(t, "long 0", got.JMSExpiration.String())
+	}
 }
