@@ -67,10 +67,6 @@ func (v *journeyVisit) wayRoutes(t *testing.T, place journeyPlace) (routes []*jo
 		for _, reader := range journeyReaders() {
 			r := v.route(t, place, string(way), reader)
 			r.way = way
-			if way.usesClient() && place == plainTopic && v.broker.product == brokerJ().product {
-				// A connection warns of a delay only once, so a shared one would hide a way that does not warn.
-				r.sender = v.client.service(t)
-			}
 			routes = append(routes, r)
 		}
 	}
@@ -109,7 +105,7 @@ var errJourneyRejected = errors.New("the broker has not accepted it")
 // passOn passes a message on, checks the result of the call, and notes what must arrive.
 //
 // Only a delay that is not over excuses anything. RabbitMQ 4.2 cannot delay, so the library must refuse the
-// message. On Broker-J a default queue rejects it, and a topic discards it, of which the Client must warn.
+// message. On Broker-J a default queue rejects it, and a topic discards it, so the Client must refuse it.
 func (v *journeyVisit) passOn(t *testing.T, way journeyWay, m arrivedTraveler, r *journeyRoute) {
 	t.Helper()
 	start := time.Now()
@@ -124,11 +120,10 @@ func (v *journeyVisit) passOn(t *testing.T, way journeyWay, m arrivedTraveler, r
 		refuses, refused = true, errors.Is(err, amqpjms.ErrUnsupported) && (errors.Is(err, amqpjms.ErrNotSent) || !way.usesClient())
 	case atBrokerJ && r.place == plainQueue:
 		refuses, refused = true, errors.Is(err, amqpjms.ErrNotSent) && errors.Is(err, amqpjms.ErrNotAccepted) || errors.Is(err, errJourneyRejected)
+	case atBrokerJ && r.place == plainTopic && way.usesClient():
+		refuses, refused = true, errors.Is(err, amqpjms.ErrUnsupported) && errors.Is(err, amqpjms.ErrNotSent)
 	case atBrokerJ && r.place == plainTopic:
 		tr.mayVanish = mayWait
-		if mustWait && way.usesClient() && !r.sender.log.contains("discards delayed messages to a topic") {
-			t.Errorf("%v: %s: no warning", r.to.destination, m.name)
-		}
 	}
 	switch {
 	case refused && mayWait:
