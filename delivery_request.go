@@ -93,10 +93,13 @@ const adviceForKnownJob = ": remove the property " + propertyJobID
 
 // advice returns the end of the error of ignoredAt, for a peer that delays in this form.
 func (f DelayForm) advice() string {
-	if !f.written() {
-		return ""
+	switch {
+	case !f.written():
+		return ": remove it"
+	case delayForms[f].timestamp:
+		return ": remove it; to delay, use Producer.DeliveryDelay, or " + f.String() + " with a time.Time"
 	}
-	return ": use Producer.DeliveryDelay"
+	return ": remove it; to delay, use Producer.DeliveryDelay, or " + f.String() + " with an int64 of milliseconds"
 }
 
 // ignoredAt returns the error for a request that the peer would ignore.

@@ -8,7 +8,7 @@ import (
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
-// This file writes the edits of outgoing.go to an *amqp.Message and to bytes. It decides nothing.
+// This file writes the edits of outgoing.go to an *amqp.Message and to bytes.
 
 // dropsAnnotation reports whether a message annotation is left out.
 func (e *edits) dropsAnnotation(name string, value any) bool {

@@ -153,17 +153,6 @@ var known = map[string]byBroker{
 	"JSON as data, with a character above U+FFFF: Go to JMS": {
 		"AMQ": {"corrupted, lost by Qpid JMS", `it is refused: receive: error "Cannot decode String in UTF-8: Input length = 3"`},
 	},
-	// Qpid JMS reads only the last section, ActiveMQ only the first.
-	"several data sections: Go to JMS": {
-		"AMQ":  {"only the first", "the body is bytes 01, not bytes 010203"},
-		"BJ":   lastSection,
-		"ART":  lastSection,
-		"R4.0": lastSection,
-		"R4.3": lastSection,
-	},
-	"several data sections: Go to Go": {
-		"AMQ": {"only the first", "the bytes is [1], not [1 2 3]; the sections is [data], not [data data]"},
-	},
 
 	"JMSXGroupID, JMSXGroupSeq: Go to JMS": {
 		"AMQ": {"negative JMSXGroupSeq lost", "JMSXGroupSeq is int 0, not int -2"},
@@ -268,7 +257,6 @@ var (
 	modeIgnored        = ignored("JMSDeliveryMode = 'NON_PERSISTENT'", "JMSDeliveryMode = 'PERSISTENT'")
 	priorityIgnored    = ignored("JMSPriority = 0", "JMSPriority > 4")
 	correlationIgnored = ignored("JMSCorrelationID = 'one'", "JMSCorrelationID = 'other'")
-	lastSection        = instead{"Qpid JMS reads the last", "the body is bytes 0203, not bytes 010203"}
 	encodedFor091      = instead{"AMQP 1.0 encoding", `the body is "\x00Sw\xa1\va reply, é", not "a reply, é"`}
 	consumed           = instead{"consumes", "what is left is [], not [1 2]"}
 	released           = instead{"released", "it is refused: amqpjms: outcome of the message released: not accepted by the peer"}
