@@ -125,6 +125,9 @@ func (d *draft) appendCopy(dst []byte, a *additions) (_ []byte, err error) {
 	}
 	c.Annotations = append(c.Annotations, Entry{AnnotationDestination, a.to.Kind.entry(AnnotationDestination).value()})
 	c.ApplicationProperties = append(c.ApplicationProperties, a.properties...)
+	if e.body.ContentType != "" {
+		c.Fields[FieldContentType], c.Fields[FieldContentEncoding] = e.body.ContentType, nil
+	}
 	if e.dropsUserID {
 		c.Fields[FieldUserID] = nil
 	}

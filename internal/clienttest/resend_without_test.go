@@ -99,7 +99,7 @@ func TestAppendResendGivesTheClientsBytes(t *testing.T) {
 			from := amqpjms.Consumer{Peer: []amqpjms.Peer{p.peer, amqpjms.Artemis()}[i%2], Destination: amqpjms.Queue.Named("q")}
 			for _, o := range options {
 				v := from.ViewRaw(parsed(t, encoded), time.Now())
-				got, err := v.AppendResend([]byte("before"), p.peer, to, o, time.Now())
+				got, err := v.AppendResend([]byte("before"), g.Peer(), to, o, time.Now())
 				errClient := g.Resend(t.Context(), to, v, o)
 				require.Equal(t, errClient == nil, err == nil, "%x: %v, but the Client: %v", encoded, err, errClient)
 				if err != nil {
