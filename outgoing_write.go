@@ -43,7 +43,7 @@ func (e *edits) applyTo(m *amqp.Message, d *draft, to DestinationKind) {
 	if e.delay.name != "" {
 		a[e.delay.name] = e.delay.value()
 	}
-	if e.body.Annotation != nil {
+	if e.body.Annotation != nil && !(e.dropsNulls && isNull(e.body.Annotation)) {
 		a[AnnotationMessageKind] = e.body.Annotation
 	}
 	m.Annotations = a
@@ -126,7 +126,10 @@ func (d *draft) appendCopy(dst []byte, a *additions) (_ []byte, err error) {
 	c.Annotations = append(c.Annotations, Entry{AnnotationDestination, a.to.Kind.entry(AnnotationDestination).value()})
 	c.ApplicationProperties = append(c.ApplicationProperties, a.properties...)
 	if e.body.ContentType != "" {
-		c.Fields[FieldContentType], c.Fields[FieldContentEncoding] = e.body.ContentType, nil
+		c.Fields[FieldContentType] = e.body.ContentType
+	}
+	if e.body.ContentType != "" && e.body.ContentEncoding == "" {
+		c.Fields[FieldContentEncoding] = nil
 	}
 	if e.dropsUserID {
 		c.Fields[FieldUserID] = nil
