@@ -88,3 +88,83 @@ func TestWorkersDoNotReportTheirContextIfAStopLosesPreSettledMessages(t *testing
 		require.NotErrorIs(t, err, context.DeadlineExceeded)
 	})
 }
+
+func TestDefaultWorkersRetryUntilTheHandlerSucceeds(t *testing.T) {
+	type row struct {
+		fail   func() error
+		logged string
+	}
+	withRigs(t, map[string]row{
+		"error":         {func() error { return io.EOF }, "handler failed, will retry"},
+		"ErrUnsendable": {func() error { return amqpjms.ErrUnsendable }, "handler failed, will retry"},
+		"panic":         {func() error { panic("no database") }, "has panicked"},
+	}, func(t *testing.T, g *rig, row row) {
+		g.publish("q", "a/1", "a/2")
+		outageEnds := time.Now().Add(10 * time.Minute)
+		w := &amqpjms.Workers{Handlers: 1, Held: 2, Logger: g.options.Logger}
+		err := w.Run(g.within(time.Hour), g.ownReceiver(fromQueue("q")), func(_ context.Context, v amqpjms.View) (amqpjms.Outcome, error) {
+			if time.Now().Before(outageEnds) {
+				return 0, row.fail()
+			}
+			_, err := io.WriteString(&g.handled, textIn(v))
+			return 0, err
+		})
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.Equal(t, "a/1 a/2", g.handled.String())
+		require.Contains(t, g.logs.String(), row.logged)
+	})
+}
+
+func TestDefaultWorkersGiveUpAfterKeyFailsOnlyIfTheBrokerKeepsTheMessage(t *testing.T) {
+	type row struct {
+		peer    amqpjms.Peer
+		err     error
+		givesUp bool
+	}
+	withRigs(t, map[string]row{
+		"Artemis":               {amqpjms.Artemis(), io.EOF, true},
+		"Broker-J":              {amqpjms.BrokerJ(), io.EOF, true},
+		"Service Bus":           {amqpjms.ServiceBus(), io.EOF, true},
+		"Classic":               {amqpjms.ActiveMQ(), io.EOF, false},
+		"RabbitMQ":              {amqpjms.RabbitMQ(), io.EOF, false},
+		"no Peer":               {amqpjms.Peer{}, io.EOF, false},
+		"Permanent on RabbitMQ": {amqpjms.RabbitMQ(), amqpjms.Permanent(io.EOF), true},
+	}, func(t *testing.T, g *rig, row row) {
+		g.publish("q", "bad", "good")
+		w := &amqpjms.Workers{Consumer: amqpjms.Consumer{Peer: row.peer}, Handlers: 1, Held: 2, Logger: g.options.Logger}
+		w.Key = func(v amqpjms.View) (amqpjms.GroupKey, error) {
+			if textIn(v) == "bad" {
+				return amqpjms.GroupKey{}, row.err
+			}
+			return amqpjms.GroupKey{}, nil
+		}
+		err := w.Run(g.within(time.Minute), g.ownReceiver(fromQueue("q")), func(_ context.Context, v amqpjms.View) (amqpjms.Outcome, error) {
+			_, err := io.WriteString(&g.handled, textIn(v))
+			return 0, err
+		})
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.Equal(t, "good", g.handled.String())
+		if row.givesUp {
+			require.Contains(t, g.logs.String(), "message failed")
+			return
+		}
+		require.Contains(t, g.logs.String(), "the message is held until Run ends")
+		require.Equal(t, []string{"bad"}, g.queued("q"))
+	})
+}
+
+// Without a Grace, a stop would wait forever for a pre-settled message that is retried without limit.
+func TestDefaultWorkersStopAlthoughAPreSettledMessageFails(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.answer("q", amqptest.Answer{PreSettles: true})
+		g.publish("q", "1")
+		calls := 0
+		w := &amqpjms.Workers{Consumer: preSettledQueue(), Handlers: 1, Held: 2, Logger: g.options.Logger}
+		err := w.Run(g.within(time.Second), g.ownReceiver(w.Consumer), func(context.Context, amqpjms.View) (amqpjms.Outcome, error) {
+			calls++
+			return 0, io.EOF
+		})
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.Equal(t, 1, calls)
+	})
+}

@@ -110,7 +110,7 @@ func TestRunAndLeaveKeepSubscription(t *testing.T) {
 	}, installedActiveMQ(), installedBrokerJ(), installedArtemis())
 }
 
-// Default Workers log a failure. Where the message goes is up to the broker.
+// Default Workers log a permanent failure. Where the message goes is up to the broker.
 func TestRunLogsFailure(t *testing.T) {
 	for _, c := range []struct {
 		name       string
@@ -146,7 +146,7 @@ func TestRunLogsFailure(t *testing.T) {
 				if attempts == c.attempts {
 					time.AfterFunc(time.Second/2, stop)
 				}
-				return errOutOfStock
+				return amqpjms.Permanent(errOutOfStock)
 			})
 			assert.Contains(t, log.tail(), errOutOfStock.Error())
 			assert.Zero(t, s.left(t, q), "messages in the queue")
@@ -164,6 +164,23 @@ func TestRunLogsFailure(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRunRetriesByDefault(t *testing.T) {
+	onQueues(t, func(t *testing.T, s *site, q node) {
+		s.fill(t, s.producer(q), 2, "group")
+		var calls []int
+		s.runAndLeave(t, s.defaultWorkers(q), func(n int, stop func()) error {
+			calls = append(calls, n)
+			if n == 1 {
+				stop()
+			} else if len(calls) < 3 {
+				return errOutOfStock
+			}
+			return nil
+		})
+		assert.Equal(t, []int{0, 0, 0, 1}, calls)
+	})
 }
 
 func TestRunHandlesPreSettledBeforeStopping(t *testing.T) {
@@ -196,7 +213,7 @@ func TestRunPacesReturningMessages(t *testing.T) {
 			if handlings == 3 { // one has returned
 				time.AfterFunc(2*time.Second, stop)
 			}
-			return errOutOfStock
+			return amqpjms.Permanent(errOutOfStock)
 		})
 		assert.Less(t, handlings, 40)
 	})
