@@ -50,8 +50,8 @@ func TestClientMemory(t *testing.T) {
 				}))
 				receiving = max(receiving, copies(func() {
 					require.NoError(t, c.Consume(patiently(t), amqpjms.Consumer{Destination: q}, &amqpjms.ConsumeOptions{Limit: 1}, func(_ context.Context, v amqpjms.View) error {
-						got, err := v.Bytes()
-						assert.True(t, err == nil && bytes.Equal(body, got), "the body differs: %v", err)
+						got, err := v.Body()
+						assert.True(t, err == nil && len(got.Data) == 1 && bytes.Equal(body, got.Data[0]), "the body differs: %v", err)
 						return nil
 					}))
 				}))
