@@ -136,46 +136,61 @@ func TestClientDeadLetterOmitsDestinationNearClassicsLimit(t *testing.T) {
 	})
 }
 
-func TestClientWarnsOfOwnDeadLetters(t *testing.T) {
-	artemis, classic, queue, topic := amqpjms.Artemis(), amqpjms.ActiveMQ(), amqpjms.Queue.Named, amqpjms.Topic.Named
-	type row struct {
-		peer           amqpjms.Peer
-		from           amqpjms.Destination
-		dead, selector string
-		warnings       int
-	}
-	withRigs(t, map[string]row{
-		"any words":                     {artemis, queue("q.#"), "q.dead", "", 1},
-		"outside the pattern":           {artemis, queue("q.#"), "dead.q", "", 0},
-		"Artemis's option":              {artemis, queue("q.*?consumer-priority=5"), "q.dead", "", 1},
-		"a queue on a wildcard address": {artemis, queue("q.#::all"), "q.dead", "", 1},
-		"another queue's full name":     {artemis, queue("q.#"), "q.dead::q.dead", "", 0},
-		"its own full name":             {artemis, queue("q"), "q::q", "", 1},
-		"a subscriber on Artemis":       {artemis, topic("q.#"), "q.dead", "", 0},
-		"no further word":               {classic, queue("q.>"), "q", "", 1},
-		"a prefix":                      {classic, queue("queue://q.>"), "q.dead", "", 1},
-		"a list":                        {classic, queue("a, q.*"), "q.dead", "", 1},
-		"Classic's option":              {classic, queue("q?x=1"), "q?x=1.dead", "", 1},
-		"a topic in the letters' list":  {classic, queue("*.q"), "dead,topic://a.q", "", 0},
-		"too deep":                      {classic, queue("q.*"), "q.a.dead", "", 0},
-		"a subscriber on Classic":       {classic, topic("q.>"), "q.dead", "", 0},
-		"a broker without wildcards":    {amqpjms.BrokerJ(), queue("q.*"), "q.dead", "", 0},
+// failTwice lets a consumer give up on a message, and then gives it the dead letter, as route has changed it. It returns
+// the number of dead letters, and the Client's error a minute later.
+func (g *rig) failTwice(consume consumeFunc, from amqpjms.Destination, dead string, route func(*amqp.Message)) (letters int, status error) {
+	source, target := must(g.Peer().Address(from)), must(g.Peer().Address(amqpjms.Queue.Named(dead)))
+	o := amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named(dead)}
+	done := consume(g, amqpjms.Consumer{Destination: from}, o, func(amqpjms.View) error { return amqpjms.Permanent(io.EOF) })
+	g.publish(source, "poison")
+	time.Sleep(time.Second)
+	letter := g.stored(target)[0]
+	route(letter)
+	g.broker.Publish(source, must(letter.MarshalBinary()))
+	time.Sleep(time.Minute)
+	status = g.Status().Err
+	require.NoError(g.t, <-done)
+	letters = len(g.stored(target))
+	require.Len(g.t, g.stored(source), 2-letters, "a message without a dead letter stays")
+	return letters, status
+}
 
-		"a selector on something else":     {classic, queue("q.>"), "q.dead", "kind IS NOT NULL AND kind <> 'DeadLetterReason'", 1},
-		"a selector without letters":       {classic, queue("q.>"), "q.dead", "region = 'eu' AND DeadLetterReason IS NULL", 0},
-		"a selector with some letters":     {classic, queue("q.>"), "q.dead", "region = 'eu' OR DeadLetterReason IS NULL", 1},
-		"a selector that needs a property": {artemis, queue("q.#"), "q.dead", "AMQAddress <> 'q.test' AND kind IS NOT NULL", 1},
-		"a selector of letters":            {classic, queue("q.>"), "q.dead", "DeadLetterSource IS NOT NULL", 1},
-		"a selector without the queue":     {artemis, queue("q.#"), "q.dead", "AMQAddress <> 'q.dead'", 0},
-		"a selector without another one":   {artemis, queue("q.#"), "q.dead", "AMQAddress <> 'q.test'", 1},
-		"a selector in Classic's syntax":   {classic, queue("q.>"), "q.dead", "JMSDestination <> 'queue://q.dead'", 0},
-	}, func(t *testing.T, g *rig, r row) {
-		g.options.Peer = r.peer
-		g.dial()
-		from := amqpjms.Consumer{Destination: r.from, Selector: r.selector, AnySelector: true}
-		for range 2 {
-			require.NoError(t, <-g.consume(from, &amqpjms.ConsumeOptions{DeadLetter: queue(r.dead)}, nil))
-		}
-		require.Equal(t, r.warnings, strings.Count(g.logs.String(), "its own dead letters"))
-	})
+func TestConsumerKeepsItsOwnDeadLetter(t *testing.T) {
+	artemis, classic, queue := amqpjms.Artemis(), amqpjms.ActiveMQ(), amqpjms.Queue.Named
+	type row struct {
+		peer  amqpjms.Peer
+		from  amqpjms.Destination
+		dead  string
+		route func(*amqp.Message)
+		keeps bool
+	}
+	unchanged := func(*amqp.Message) {}
+	for name, r := range map[string]row{
+		"a wildcard":                  {artemis, queue("q.#"), "q.dead", unchanged, true},
+		"a wildcard with a prefix":    {classic, queue("queue://q.>"), "q.dead", unchanged, true},
+		"a list":                      {classic, queue("q,dead"), "dead", unchanged, true},
+		"its own full name":           {artemis, queue("q"), "q::q", unchanged, true},
+		"its own address":             {artemis, queue("a::q"), "a", unchanged, true},
+		"another wildcard's letter":   {artemis, queue("q.#"), "q.dead", func(m *amqp.Message) { m.ApplicationProperties["DeadLetterSource"] = "q.*" }, true},
+		"a replayed letter":           {artemis, queue("q.#"), "dead", func(m *amqp.Message) { *m.Properties.To = "q.eu" }, false},
+		"not a letter":                {artemis, queue("q.#"), "q.dead", func(m *amqp.Message) { m.ApplicationProperties = nil }, false},
+		"moved back to a plain queue": {classic, queue("q"), "dead", unchanged, false},
+		"moved back to a topic":       {classic, amqpjms.Topic.Named("q.>"), "q.dead", unchanged, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRigs(t, everyConsume(), func(t *testing.T, g *rig, consume consumeFunc) {
+				g.options.Peer = r.peer
+				g.dial()
+				letters, status := g.failTwice(consume, r.from, r.dead, r.route)
+				if !r.keeps {
+					require.Equal(t, 2, letters)
+					require.NoError(t, status)
+					return
+				}
+				require.Equal(t, 1, letters)
+				require.ErrorContains(t, status, "it is the consumer's own dead letter")
+				require.Contains(t, g.logs.String(), "it is the consumer's own dead letter")
+			})
+		})
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/amqpjms/amqpjms"
 	"github.com/stretchr/testify/assert"
@@ -17,7 +18,7 @@ type loopCase struct {
 	subscribes, comesBack      bool
 }
 
-func TestWildcardWarnsOnlyIfLetterComesBack(t *testing.T) {
+func TestWildcardConsumerKeepsItsOwnLetter(t *testing.T) {
 	t.Parallel()
 	common := []loopCase{
 		{name: "plain queue", from: "orders.eu", dead: "orders.dead"},
@@ -60,7 +61,7 @@ func (l loopCase) run(t *testing.T, s *site) {
 	c, to, dead := s.service(t), named(t, "orders.eu"), s.scopedQueue(t, l.dead)
 	from := amqpjms.Consumer{Destination: named(t, l.from).destination, Selector: l.selector}
 	in := c.start(t, from, amqpjms.ConsumeOptions{DeadLetter: dead.destination}, func(ctx context.Context, v amqpjms.View) error {
-		if textIn(v) == "poison" && !isDeadLetter(v) {
+		if textIn(v) == "poison" {
 			return refuseAll(ctx, v)
 		}
 		return nil
@@ -68,10 +69,12 @@ func (l loopCase) run(t *testing.T, s *site) {
 	c.sendTexts(t, to, "poison")
 	in.expect(t, "poison")
 	c.awaitLog(t, "moved to the dead-letter queue")
-	assert.Equal(t, l.comesBack, c.log.contains("also receives its own dead letters"), "the warning")
 	if l.comesBack {
 		back := in.next(t)
 		assert.True(t, isDeadLetter(back))
+		c.awaitLog(t, "the consumer's own dead letter")
+		assert.Eventually(t, func() bool { return c.Status().Err != nil }, patience, time.Millisecond)
+		assert.EqualValues(t, 1, c.Status().Consumers[0].GivenUp)
 		return
 	}
 	// On Artemis, a copy of the letter would precede the marker. On Classic, the letter would have left its queue.
