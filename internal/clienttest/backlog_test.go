@@ -1,6 +1,7 @@
 package clienttest
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -75,14 +76,16 @@ func TestRefusedDurableSelectorWarnsOfBacklog(t *testing.T) {
 	})
 }
 
-func TestDurableNoLocalWarnsOnceOnBrokerJ(t *testing.T) {
+func TestDurableNoLocalFailsOnBrokerJ(t *testing.T) {
 	type row struct {
-		peer             amqpjms.Peer
-		durable, noLocal bool
-		warnings         int
+		peer                    amqpjms.Peer
+		call                    string
+		durable, noLocal, fails bool
 	}
 	withRigs(t, map[string]row{
-		"Broker-J":        {peer: amqpjms.BrokerJ(), durable: true, noLocal: true, warnings: 1},
+		"Consume":         {peer: amqpjms.BrokerJ(), durable: true, noLocal: true, fails: true},
+		"ConsumeBatches":  {peer: amqpjms.BrokerJ(), call: "ConsumeBatches", durable: true, noLocal: true, fails: true},
+		"ConsumeTx":       {peer: amqpjms.BrokerJ(), call: "ConsumeTx", durable: true, noLocal: true, fails: true},
 		"non-durable":     {peer: amqpjms.BrokerJ(), noLocal: true},
 		"without NoLocal": {peer: amqpjms.BrokerJ(), durable: true},
 		"Artemis":         {peer: amqpjms.Artemis(), durable: true, noLocal: true},
@@ -93,9 +96,13 @@ func TestDurableNoLocalWarnsOnceOnBrokerJ(t *testing.T) {
 		if r.durable {
 			from.Subscription, from.Durable = "s", true
 		}
-		for range 2 {
-			require.NoError(t, <-g.consume(from, nil, nil))
+		err := g.consumeBy(r.call, from, amqpjms.ConsumeOptions{}, func(context.Context, amqpjms.View) error { return nil })
+		if !r.fails {
+			require.NoError(t, err)
+			return
 		}
-		require.Equal(t, r.warnings, strings.Count(g.logs.String(), "offline-no-local in docs/broker-j.md"))
+		require.ErrorContains(t, err, "unset NoLocal")
+		require.Zero(t, g.frames("attach", ""), "an attach could change the subscription")
+		require.NoError(t, g.Unsubscribe(g.within(time.Minute), from))
 	})
 }

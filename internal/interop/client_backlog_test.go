@@ -7,6 +7,7 @@ package interop
 import (
 	"testing"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/stretchr/testify/require"
 )
@@ -72,20 +73,52 @@ func TestSharedNameClashDeletesBacklog(t *testing.T) {
 
 func TestOfflineNoLocalOnBrokerJ(t *testing.T) {
 	on(t, func(t *testing.T, s *site) {
-		for _, tt := range []struct {
-			name, selector string
-			noLocal        bool
-			kept           []string
+		// subscribe creates a subscription with plain go-amqp. It returns the consumer, and a function that attaches again.
+		subscribe := func(t *testing.T, name string) (amqpjms.Consumer, func() (*amqp.Receiver, *client)) {
+			from := amqpjms.Consumer{Peer: s.broker.peer, ClientID: s.name + name, Destination: s.topic(t, s.name+name).destination, Subscription: "billing", Durable: true, NoLocal: true}
+			attach := func() (*amqp.Receiver, *client) {
+				plain, err := s.broker.tryConnect(t, s.hostPort, from.ClientID)
+				require.NoError(t, err)
+				l := must(from.Link(1))
+				r, err := plain.session.NewReceiver(patiently(t), l.Address, must(l.ReceiverOptions()))
+				require.NoError(t, err)
+				return r, plain
+			}
+			_, plain := attach()
+			require.NoError(t, plain.conn.Close())
+			return from, attach
+		}
+		t.Run("misses messages", func(t *testing.T) {
+			from, attach := subscribe(t, "misses")
+			topic, publisher := node{destination: from.Destination}, s.service(t)
+			publisher.sendTexts(t, topic, "offline")
+			r, _ := attach()
+			publisher.sendTexts(t, topic, "online")
+			m, err := r.Receive(patiently(t), nil)
+			require.NoError(t, err)
+			require.Equal(t, "online", m.Value)
+		})
+		t.Run("is refused", func(t *testing.T) {
+			from, _ := subscribe(t, "refused")
+			_, err := from.Open(patiently(t), s.conn, 1, -1)
+			require.ErrorContains(t, err, "unset NoLocal")
+			c := s.serviceWith(t, amqpjms.ClientOptions{ClientID: from.ClientID})
+			require.ErrorContains(t, c.Consume(patiently(t), from, nil, acceptAll), "unset NoLocal")
+			require.NoError(t, c.Unsubscribe(patiently(t), from))
+		})
+		for name, tt := range map[string]struct {
+			selector string
+			kept     []string
 		}{
-			{name: "NoLocal", noLocal: true},
-			{name: "selector", selector: "origin IS NULL OR origin <> 'me'", kept: []string{"foreign"}},
+			"handler":  {kept: []string{"own", "foreign"}},
+			"selector": {selector: "origin IS NULL OR origin <> 'me'", kept: []string{"foreign"}},
 		} {
-			t.Run(tt.name, func(t *testing.T) {
-				topic, options := s.topic(t, s.name+tt.name), amqpjms.ClientOptions{ClientID: s.name + tt.name}
-				from := amqpjms.Consumer{Destination: topic.destination, Subscription: "billing", Durable: true, Selector: tt.selector, NoLocal: tt.noLocal}
+			t.Run(name, func(t *testing.T) {
+				from, _ := subscribe(t, name)
+				from.NoLocal, from.Selector = false, tt.selector
+				topic, options := node{destination: from.Destination}, amqpjms.ClientOptions{ClientID: from.ClientID}
 				c, publisher := s.serviceWith(t, options), s.service(t)
 				c.mailbox(t, from).stop()
-				require.Equal(t, tt.noLocal, c.log.contains("offline-no-local"))
 				own := amqpjms.NewText("own")
 				own.Properties = []amqpjms.Entry{{Name: "origin", Value: "me"}}
 				c.send(t, topic.producer(), own)

@@ -45,7 +45,11 @@ func TestResumeSubscriptionOfAnotherClient(t *testing.T) {
 					require.ErrorContains(t, c.Consume(patiently(t), from, nil, acceptAll), "deletes its backlog")
 					from.Selector = ""
 				}
-				if row.refused || row.noLocal { // with no-local, Broker-J keeps nothing while the subscriber is offline
+				if row.noLocal {
+					require.ErrorContains(t, c.Consume(patiently(t), from, nil, acceptAll), "unset NoLocal")
+					from.NoLocal = false
+				}
+				if row.refused || row.noLocal {
 					want = []string{"new"}
 				}
 				in := c.mailbox(t, from)
