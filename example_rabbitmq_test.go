@@ -49,10 +49,6 @@ func ExampleClient_Consume_stream() {
 	options := &amqpjms.ConsumeOptions{Link: func(o *amqp.ReceiverOptions) { // runs again after each reconnect
 		o.Filters = append(o.Filters, amqp.NewLinkFilter("rabbitmq:stream-offset-spec", 0, next.Load()))
 	}}
-	// Without a constant key, later events would overtake one that is being retried, and a restart would skip it.
-	options.Key = func(amqpjms.View) (amqpjms.GroupKey, error) {
-		return amqpjms.GroupKeyFrom("all")
-	}
 	events := amqpjms.Consumer{Destination: amqpjms.Queue.Named("events")}
 	err = client.Consume(ctx, events, options, func(_ context.Context, v amqpjms.View) error {
 		offset, err := v.Annotation("x-stream-offset").Long()

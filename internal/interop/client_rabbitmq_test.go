@@ -168,6 +168,7 @@ func TestClientResumesStream(t *testing.T) {
 			stream := s.typed(t, "stream", "stream")
 			var cured atomic.Bool
 			o := amqpjms.ConsumeOptions{Backoff: func(int) time.Duration { return time.Hour }}
+			o.Key = func(amqpjms.View) (amqpjms.GroupKey, error) { return amqpjms.GroupKey{}, nil } // so that c overtakes b
 			in := consumer.start(t, stream.consumer(), o, func(_ context.Context, v amqpjms.View) error {
 				if textIn(v) == "b" && !cured.Swap(true) {
 					return errors.New("not yet")
