@@ -3,8 +3,10 @@ package clienttest
 import (
 	"context"
 	"errors"
+	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
@@ -61,5 +63,62 @@ func TestOneHandlerKeepsStreamOrder(t *testing.T) {
 		}
 		require.Equal(t, r.want, got)
 		require.NotContains(t, g.logs.String(), "app_id")
+	})
+}
+
+func TestStreamWithoutMessagesResumesAtFirstAttach(t *testing.T) {
+	type row struct {
+		version, call string // no version stands for a broker that says that the source is a stream
+		preSettled    bool
+		offset        any
+		rewinds       bool
+	}
+	withRigs(t, map[string]row{
+		"Consume":                {rewinds: true},
+		"ConsumeBatches":         {call: "ConsumeBatches", rewinds: true},
+		"pre-settled":            {preSettled: true},
+		"the program's offset":   {offset: "next"},
+		"a queue":                {version: "4.2.5"},
+		"a source of RabbitMQ 3": {version: "3.13.7"},
+	}, func(t *testing.T, g *rig, r row) {
+		g.announce("RabbitMQ", r.version)
+		if r.version == "" {
+			g.serveStreams()
+		}
+		g.dial()
+		from := fromQueue("q")
+		from.PreSettled = r.preSettled
+		var attaches []time.Time
+		o := amqpjms.ConsumeOptions{Attached: func() { attaches = append(attaches, time.Now()) }}
+		if r.offset != nil {
+			o.Link = func(o *amqp.ReceiverOptions) {
+				o.Filters = append(o.Filters, amqp.NewLinkFilter("rabbitmq:stream-offset-spec", 0, r.offset))
+			}
+		}
+		ended := inBackground(func() error {
+			return g.consumeBy(r.call, from, o, func(context.Context, amqpjms.View) error { return nil })
+		})
+		for range 2 {
+			time.Sleep(time.Minute)
+			g.broker.Cut()
+		}
+		require.NoError(t, <-ended)
+
+		var ages []time.Duration
+		age := regexp.MustCompile(`(?s)stream-offset-spec.{2}(\d+s)`)
+		for _, f := range g.broker.Frames() {
+			if match := age.FindSubmatch(f.Body); f.Name == "attach" && match != nil {
+				ages = append(ages, must(time.ParseDuration(string(match[1]))))
+			}
+		}
+		require.Len(t, attaches, 3)
+		if !r.rewinds {
+			require.Empty(t, ages)
+			return
+		}
+		require.Len(t, ages, 2)
+		for i, age := range ages {
+			require.WithinRange(t, attaches[i+1].Add(-age), attaches[0].Add(-2*time.Second), attaches[0].Add(-time.Second))
+		}
 	})
 }
