@@ -93,36 +93,39 @@ func TestShippedClassicEndsConnectionForLargeMessage(t *testing.T) {
 			err := send(patiently(t), c, q.producer(), textOfSize(11_000_000))
 			require.ErrorIs(t, err, amqpjms.ErrOutcomeUnknown)
 			assert.Regexp(t, `amqp:decode-error.* 11000\d{3} bytes.*wireFormat\.maxFrameSize`, err.Error())
+
+			c.awaitLog(t, "connected again")
+			require.ErrorIs(t, send(patiently(t), c, q.producer(), textOfSize(12_000_000)), amqpjms.ErrUnsendable)
+			require.NoError(t, send(patiently(t), c, q.producer(), textOfSize(shippedLimit-1000)))
 		})
 	}
 }
 
-// A lost connection does not count as an attempt, so the handler must not lose it.
-func TestShippedClassicLargeOutputStopsQueue(t *testing.T) {
+// A lost connection does not count as an attempt, so the Client must not lose it again.
+func TestShippedClassicLargeOutputBecomesDeadLetter(t *testing.T) {
 	t.Parallel()
-	for _, checksSize := range []bool{false, true} {
-		t.Run(fmt.Sprint("checksSize=", checksSize), func(t *testing.T) {
+	for _, transacts := range []bool{false, true} {
+		t.Run(fmt.Sprint("transacts=", transacts), func(t *testing.T) {
 			s := installedActiveMQ().site(t)
 			q, outputs, dead := s.queue(t, s.name), s.queue(t, s.name+".out"), s.queue(t, s.name+".dead")
 			c, observer := s.service(t), s.service(t)
 			observer.sendTexts(t, q, "large", "small")
-			sizes := map[string]int{"large": shippedLimit + 1, "small": 1}
-			in := c.start(t, q.consumer(), amqpjms.ConsumeOptions{Attempts: 1, DeadLetter: dead.destination}, func(ctx context.Context, v amqpjms.View) error {
-				size := sizes[textIn(v)]
-				if checksSize && size > shippedLimit {
-					return amqpjms.Permanent(fmt.Errorf("output of %d bytes", size))
-				}
-				_, err := c.Send(ctx, outputs.producer(), textOfSize(size))
-				return amqpjms.Permanent(err)
-			})
-			if !checksSize {
-				in.expect(t, "large", "large", "large")
-				return
+			sizes := map[string]int{"large": 17 << 20, "small": 1}
+			o := &amqpjms.ConsumeOptions{Limit: 2, Attempts: 1, DeadLetter: dead.destination}
+			if transacts {
+				require.NoError(t, c.ConsumeTx(limitedTo(t, 2*patience), q.consumer(), o, func(_ context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+					_, err := tx.Send(outputs.producer(), textOfSize(sizes[textIn(v)]))
+					return err
+				}))
+			} else {
+				require.NoError(t, c.Consume(limitedTo(t, 2*patience), q.consumer(), o, func(ctx context.Context, v amqpjms.View) error {
+					_, err := c.Send(ctx, outputs.producer(), textOfSize(sizes[textIn(v)]))
+					return err
+				}))
 			}
-			in.expect(t, "large", "small")
 			observer.mailbox(t, dead.consumer()).expect(t, "large")
 			observer.mailbox(t, outputs.consumer()).expect(t, "x")
-			assert.Zero(t, c.Status().Reconnects)
+			assert.EqualValues(t, 1, c.Status().Reconnects)
 		})
 	}
 }
