@@ -79,18 +79,21 @@ func TestRefusedDurableSelectorWarnsOfBacklog(t *testing.T) {
 func TestDurableNoLocalFailsOnBrokerJ(t *testing.T) {
 	type row struct {
 		peer                    amqpjms.Peer
-		call                    string
+		product, call           string
 		durable, noLocal, fails bool
 	}
+	custom := amqpjms.BrokerJ()
+	custom.Product = ""
 	withRigs(t, map[string]row{
 		"Consume":         {peer: amqpjms.BrokerJ(), durable: true, noLocal: true, fails: true},
 		"ConsumeBatches":  {peer: amqpjms.BrokerJ(), call: "ConsumeBatches", durable: true, noLocal: true, fails: true},
 		"ConsumeTx":       {peer: amqpjms.BrokerJ(), call: "ConsumeTx", durable: true, noLocal: true, fails: true},
+		"a custom Peer":   {peer: custom, product: "Apache Qpid Broker-J Core", durable: true, noLocal: true, fails: true},
 		"non-durable":     {peer: amqpjms.BrokerJ(), noLocal: true},
 		"without NoLocal": {peer: amqpjms.BrokerJ(), durable: true},
 		"Artemis":         {peer: amqpjms.Artemis(), durable: true, noLocal: true},
 	}, func(t *testing.T, g *rig, r row) {
-		g.options.Peer = r.peer
+		g.broker.Product, g.options.Peer = r.product, r.peer
 		g.dial()
 		from := amqpjms.Consumer{Destination: amqpjms.Topic.Named("news"), NoLocal: r.noLocal}
 		if r.durable {

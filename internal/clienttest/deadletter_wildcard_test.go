@@ -175,6 +175,11 @@ func TestConsumerKeepsItsOwnDeadLetter(t *testing.T) {
 		"a replayed letter":           {artemis, queue("q.#"), "dead", func(m *amqp.Message) { *m.Properties.To = "q.eu" }, false},
 		"not a letter":                {artemis, queue("q.#"), "q.dead", func(m *amqp.Message) { m.ApplicationProperties = nil }, false},
 		"moved back to a plain queue": {classic, queue("q"), "dead", unchanged, false},
+		"moved back to a wildcard":    {classic, queue("q.>"), "dead.q", unchanged, false},
+		"moved back to a list":        {classic, queue("a,b"), "dead", unchanged, false},
+		"moved back to a full name":   {artemis, queue("a::q"), "dead", unchanged, false},
+		"moved back from a full name": {artemis, queue("q"), "a::dead", unchanged, false},
+		"a broker without full names": {amqpjms.BrokerJ(), queue("a::q"), "a", unchanged, false},
 		"moved back to a topic":       {classic, amqpjms.Topic.Named("q.>"), "q.dead", unchanged, false},
 	} {
 		t.Run(name, func(t *testing.T) {
