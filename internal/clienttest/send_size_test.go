@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
+	"io"
 	"net"
 	"slices"
 	"strings"
@@ -151,6 +152,26 @@ func TestClassicSizeLimitSparesOtherMessages(t *testing.T) {
 		g.capConnections(size+500_000, decodeError)
 		g.dial()
 		before(t, g)
+		time.Sleep(time.Minute)
+		require.NoError(t, g.sendSize("q", size))
+	})
+}
+
+func TestClassicSizeLimitSparesAnotherBroker(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		const size = 11_000_000
+		g.broker.Product, g.options.Failover = "ActiveMQ", []string{"amqp://" + secondAddress}
+		g.capConnections(1<<20, decodeError)
+		first, dials := g.options.DialContext, 0
+		g.options.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+			if dials++; dials > 1 {
+				return nil, io.ErrClosedPipe
+			}
+			return first(ctx, network, address)
+		}
+		g.secondBroker().Product = "ActiveMQ"
+		g.dial()
+		require.ErrorIs(t, g.sendSize("q", size), amqpjms.ErrOutcomeUnknown)
 		time.Sleep(time.Minute)
 		require.NoError(t, g.sendSize("q", size))
 	})
