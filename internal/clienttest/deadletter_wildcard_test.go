@@ -165,9 +165,13 @@ func TestConsumerKeepsItsOwnDeadLetter(t *testing.T) {
 		keeps bool
 	}
 	unchanged := func(*amqp.Message) {}
+	prefixed := artemis
+	prefixed.QueuePrefix = "queue/"
 	for name, r := range map[string]row{
 		"a wildcard":                  {artemis, queue("q.#"), "q.dead", unchanged, true},
 		"a wildcard with a prefix":    {classic, queue("queue://q.>"), "q.dead", unchanged, true},
+		"a prefix in the source only": {prefixed, queue("queue/q.#"), "q.dead", unchanged, true},
+		"a prefix in DeadLetter only": {prefixed, queue("q.#"), "queue/q.dead", unchanged, true},
 		"a list":                      {classic, queue("q,dead"), "dead", unchanged, true},
 		"its own full name":           {artemis, queue("q"), "q::q", unchanged, true},
 		"its own address":             {artemis, queue("a::q"), "a", unchanged, true},
