@@ -317,7 +317,7 @@ func TestPanicAfterLostLinkIsLogged(t *testing.T) {
 }
 
 // Workers retry a plain error silently.
-func TestWorkersLogPanicBeforeRetry(t *testing.T) {
+func TestWorkersLogFailuresBeforeRetry(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.publish("q", "x")
 		attempts := 0
@@ -333,7 +333,7 @@ func TestWorkersLogPanicBeforeRetry(t *testing.T) {
 		})
 		require.Equal(t, 3, attempts)
 		g.logged("panic: " + mistakeText)
-		require.NotContains(t, g.logs.String(), "not now")
+		g.logged("not now")
 	})
 }
 

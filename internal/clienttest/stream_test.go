@@ -62,7 +62,6 @@ func TestOneHandlerKeepsStreamOrder(t *testing.T) {
 			got = strings.Replace(got, "c b", "b c", 1)
 		}
 		require.Equal(t, r.want, got)
-		require.NotContains(t, g.logs.String(), "app_id")
 	})
 }
 

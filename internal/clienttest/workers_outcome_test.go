@@ -97,7 +97,7 @@ func TestDefaultWorkersRetryUntilTheHandlerSucceeds(t *testing.T) {
 	withRigs(t, map[string]row{
 		"error":         {func() error { return io.EOF }, "handler failed, will retry"},
 		"ErrUnsendable": {func() error { return amqpjms.ErrUnsendable }, "handler failed, will retry"},
-		"panic":         {func() error { panic("no database") }, "has panicked"},
+		"panic":         {func() error { panic("no database") }, "panic: no database"},
 	}, func(t *testing.T, g *rig, row row) {
 		g.publish("q", "a/1", "a/2")
 		outageEnds := time.Now().Add(10 * time.Minute)
@@ -166,5 +166,32 @@ func TestDefaultWorkersStopAlthoughAPreSettledMessageFails(t *testing.T) {
 		})
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		require.Equal(t, 1, calls)
+	})
+}
+
+func TestWorkersWithRetriesTreatFailuresAsAClientDoes(t *testing.T) {
+	type row struct {
+		err            error
+		takes          time.Duration
+		calls, givenUp int
+	}
+	withRigs(t, map[string]row{
+		"an error uses up the retries":  {io.EOF, 0, 3, 1},
+		"Permanent is not retried":      {amqpjms.Permanent(io.EOF), 0, 1, 1},
+		"the last try fails in a stop":  {io.EOF, 25 * time.Second, 3, 0},
+		"Permanent is final in a stop":  {amqpjms.Permanent(io.EOF), 2 * time.Minute, 1, 1},
+		"ErrRedeliver is just an error": {amqpjms.ErrRedeliver, 0, 3, 1},
+	}, func(t *testing.T, g *rig, row row) {
+		g.publish("q", "a")
+		calls, givenUp := 0, 0
+		failed := func(amqpjms.View, error) amqpjms.Outcome { givenUp++; return amqpjms.Rejected }
+		g.runWorkers(&amqpjms.Workers{Handlers: 1, Held: 1, Retries: 2, Failed: failed, Logger: g.options.Logger}, func() error {
+			calls++
+			time.Sleep(row.takes)
+			return row.err
+		})
+		require.Equal(t, row.calls, calls)
+		require.Equal(t, row.givenUp, givenUp)
+		require.Len(t, g.stored("q"), 1-row.givenUp)
 	})
 }
