@@ -52,6 +52,10 @@ type Broker struct {
 	// IgnoresDrain reports whether a drain gets no answer. It may be nil.
 	IgnoresDrain func() bool
 
+	// Manage returns the HTTP status and the body of the reply to a request for RabbitMQ's management node. If nil, every
+	// request succeeds, with an empty body. The status "" gives no reply.
+	Manage func(method, path string, body map[string]any) (status string, reply any)
+
 	// Node, if not nil, serves every address in place of the broker's queues and topics.
 	Node Node
 
