@@ -113,8 +113,11 @@ public final class JmsApp {
     /** The current JMS call, for the answer if it throws. */
     private String step;
 
-    /** A consumer with its own session, so that it can be recovered or rolled back alone. */
-    private record Subscription(Session session, MessageConsumer consumer) implements AutoCloseable {
+    /**
+     * A consumer with its own session, so that it can be recovered or rolled back alone. It keeps the session's mode, because a
+     * broker can close the session just after a message, and getAcknowledgeMode then throws although the message is readable.
+     */
+    private record Subscription(Session session, int mode, MessageConsumer consumer) implements AutoCloseable {
         @Override
         public void close() throws JMSException {
             session.close();
@@ -350,16 +353,17 @@ public final class JmsApp {
 
     private Subscription open(JsonNode command) throws JMSException {
         String ack = command.path("ack").asText("auto");
-        Session session = session(switch (ack) {
+        int mode = switch (ack) {
             case "auto" -> Session.AUTO_ACKNOWLEDGE;
             case "client" -> Session.CLIENT_ACKNOWLEDGE;
             case "transacted" -> Session.SESSION_TRANSACTED;
             default -> throw new IllegalArgumentException("no such way to acknowledge: " + ack);
-        });
+        };
+        Session session = session(mode);
         step = "createConsumer";
         try {
             Destination from = destination(session, command.path("destination"));
-            return new Subscription(session, consumer(session, from, command));
+            return new Subscription(session, mode, consumer(session, from, command));
         } catch (JMSException | RuntimeException e) {
             session.close();
             throw e;
@@ -420,8 +424,7 @@ public final class JmsApp {
         step = "read";
         // Before the session's state changes: recovery changes the message.
         JsonNode view = View.withBody(m);
-        int mode = s.session().getAcknowledgeMode();
-        String then = command.path("then").asText(switch (mode) {
+        String then = command.path("then").asText(switch (s.mode()) {
             case Session.CLIENT_ACKNOWLEDGE -> "acknowledge";
             case Session.SESSION_TRANSACTED -> "commit";
             default -> "nothing";
@@ -492,7 +495,7 @@ public final class JmsApp {
     private String[] request(JsonNode command) throws JMSException {
         try (Session session = session(Session.AUTO_ACKNOWLEDGE)) {
             Destination replyTo = session.createTemporaryQueue();
-            Subscription s = new Subscription(session, session.createConsumer(replyTo));
+            Subscription s = new Subscription(session, Session.AUTO_ACKNOWLEDGE, session.createConsumer(replyTo));
             MessageProducer producer = session.createProducer(destination(session, command.path("destination")));
             producer.setDeliveryMode(command.path("deliveryMode").asInt(Message.DEFAULT_DELIVERY_MODE));
             String[] replies = new String[command.path("count").asInt()];
