@@ -1,0 +1,138 @@
+package clienttest
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
+	"github.com/stretchr/testify/require"
+)
+
+// These names are long, so that each note takes far more room than a letter's other new fields.
+var (
+	longSource = strings.Repeat("q", 200)
+	longReason = strings.Repeat("r", 300)
+)
+
+func failWithLongReason(amqpjms.View) error { return amqpjms.Permanent(errors.New(longReason)) }
+
+// limitJournal has the broker reject a message over the limit as Artemis does, which announces no limit.
+func (g *rig) limitJournal(limit *atomic.Int64) {
+	g.broker.Outcome = func(address string, message []byte) []byte {
+		if address == amqptest.Coordinator || int64(len(message)) <= limit.Load() {
+			return amqptest.Accepted()
+		}
+		const description = "AMQ149005: Message of 502112 bytes is bigger than the max record size of 501760 bytes."
+		return protocol.State{Outcome: protocol.Rejected, Condition: "failed", Description: description}.Encode()
+	}
+}
+
+func TestDeadLetterDropsNotesToFit(t *testing.T) {
+	for broker, setUp := range map[string]func(*rig) (limit int){
+		"an announced limit": func(g *rig) int {
+			g.answer("dead", amqptest.Answer{MaxMessage: 2000})
+			return 2000
+		},
+		"Artemis's journal": func(g *rig) int {
+			var record atomic.Int64
+			record.Store(2000)
+			g.limitJournal(&record)
+			return 2000
+		},
+		"Classic's hidden limit": func(g *rig) int {
+			g.broker.Product = "ActiveMQ"
+			return 10 << 20
+		},
+	} {
+		for name, r := range map[string]struct {
+			room int
+			want map[string]any
+		}{
+			"both notes": {800, map[string]any{"DeadLetterReason": longReason, "DeadLetterSource": longSource}},
+			"the source": {400, map[string]any{"DeadLetterSource": longSource}},
+			"no note":    {150, nil},
+		} {
+			t.Run(broker+", room for "+name, func(t *testing.T) {
+				withRigs(t, everyConsume(), func(t *testing.T, g *rig, consume consumeFunc) {
+					limit := setUp(g)
+					g.dial()
+					from, dead := fromQueue(longSource), amqpjms.Queue.Named("dead")
+					source, target := must(g.Peer().Address(from.Destination)), must(g.Peer().Address(dead))
+					g.broker.Publish(source, must(amqp.NewMessage(make([]byte, limit-r.room)).MarshalBinary()))
+					require.NoError(t, <-consume(g, from, amqpjms.ConsumeOptions{DeadLetter: dead, Limit: 1}, failWithLongReason))
+
+					letters := g.stored(target)
+					require.Equal(t, 1, len(letters))
+					require.Equal(t, limit-r.room, len(letters[0].GetData()))
+					require.Equal(t, len(r.want), len(letters[0].ApplicationProperties))
+					require.Subset(t, letters[0].ApplicationProperties, r.want)
+					require.Zero(t, len(g.stored(source)))
+					require.Contains(t, g.logs.String(), longReason)
+					require.NotContains(t, g.logs.String(), "cannot move")
+				})
+			})
+		}
+	}
+}
+
+func TestShortDeadLetterHasNoNotesOfAnEarlierOne(t *testing.T) {
+	for name, original := range map[string][]byte{
+		"a replayed letter": must((&amqp.Message{Value: "x", ApplicationProperties: map[string]any{"DeadLetterReason": "old", "DeadLetterSource": "old"}}).MarshalBinary()),
+		"malformed bytes":   {0xFF},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRig(t, func(t *testing.T, g *rig) {
+				g.answer("dead", amqptest.Answer{MaxMessage: 200})
+				g.dial()
+				g.broker.Publish(longSource, original)
+				require.NoError(t, <-g.consume(fromQueue(longSource), &amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named("dead"), Limit: 1}, givingUp))
+				require.Empty(t, g.stored("dead")[0].ApplicationProperties)
+			})
+		})
+	}
+}
+
+func TestDeadLetterHasItsNotesOnceTheLimitIsRaised(t *testing.T) {
+	withRigs(t, everyConsume(), func(t *testing.T, g *rig, consume consumeFunc) {
+		var limit atomic.Int64
+		g.limitJournal(&limit)
+		g.dial()
+		g.publish("q", "x")
+		done := consume(g, fromQueue("q"), amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named("dead"), Limit: 1}, func(amqpjms.View) error { return amqpjms.Permanent(io.EOF) })
+		time.Sleep(time.Minute)
+		require.Contains(t, g.logs.String(), "AMQ149005")
+		limit.Store(1000)
+		require.NoError(t, <-done)
+		require.Equal(t, map[string]any{"DeadLetterReason": "EOF", "DeadLetterSource": "q"}, g.stored("dead")[0].ApplicationProperties)
+	})
+}
+
+// A message over 10 MiB has arrived, so this Classic has a higher limit.
+func TestLargeDeadLetterKeepsItsNotesOnClassic(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Product = "ActiveMQ"
+		g.dial()
+		g.broker.Publish("queue://q", must(amqp.NewMessage(make([]byte, 11<<20)).MarshalBinary()))
+		require.NoError(t, <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named("dead"), Limit: 1}, givingUp))
+		require.Contains(t, g.stored("queue://dead")[0].ApplicationProperties, "DeadLetterReason")
+	})
+}
+
+func TestConsumerKeepsItsOwnDeadLetterWithoutNotes(t *testing.T) {
+	withRigs(t, everyConsume(), func(t *testing.T, g *rig, consume consumeFunc) {
+		g.answer(longSource+".dead", amqptest.Answer{MaxMessage: 350})
+		g.dial()
+		letters, status := g.failTwice(consume, amqpjms.Queue.Named(longSource+".#"), longSource+".dead", func(m *amqp.Message) {
+			require.Empty(t, m.ApplicationProperties)
+		})
+		require.Equal(t, 1, letters)
+		require.ErrorContains(t, status, "it is the consumer's own dead letter")
+	})
+}
