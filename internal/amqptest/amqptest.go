@@ -74,6 +74,7 @@ type Broker struct {
 	FirstDelivery    uint32 // the first delivery-id of a connection
 	RequeuesRejected bool
 	NeverSettles     bool // store received messages, but send no outcome
+	Managed          bool // allow links to Management, whose requests the test must answer
 
 	mu          sync.Mutex
 	connections int

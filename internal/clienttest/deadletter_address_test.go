@@ -1,0 +1,150 @@
+package clienttest
+
+import (
+	"io"
+	"maps"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/stretchr/testify/require"
+)
+
+// resources maps the name of a queue to its address, and that of an address to its bindings, as Artemis's management
+// service writes them.
+type resources map[string]string
+
+func misplacedQueue() resources {
+	return resources{"queue.app.dead": `["app"]`, "address.app.dead": `[[]]`}
+}
+
+// manage has the broker answer management requests. It returns a function that changes the resources.
+func (g *rig) manage(known resources) (change func(resources)) {
+	var mu sync.Mutex
+	known = maps.Clone(known)
+	g.broker.Managed = true
+	g.broker.Outcome = func(address string, message []byte) []byte {
+		var request amqp.Message
+		if address == amqptest.Management && request.UnmarshalBinary(message) == nil {
+			mu.Lock()
+			defer mu.Unlock()
+			value, found := known[request.ApplicationProperties["_AMQ_ResourceName"].(string)]
+			reply := &amqp.Message{Value: value, ApplicationProperties: map[string]any{"_AMQ_OperationSucceeded": found}}
+			go g.broker.Publish(*request.Properties.ReplyTo, must(reply.MarshalBinary()))
+		}
+		return amqptest.Accepted()
+	}
+	return func(changed resources) {
+		mu.Lock()
+		defer mu.Unlock()
+		maps.Copy(known, changed)
+	}
+}
+
+func giveUpOnAll(amqpjms.View) error { return amqpjms.Permanent(io.EOF) }
+
+func TestMessageStaysIfArtemisWouldDropItsDeadLetter(t *testing.T) {
+	for name, r := range map[string]struct{ prefix, dead string }{
+		"the bare name":    {"", "app.dead"},
+		"the name twice":   {"", "app.dead::app.dead"},
+		"a prefix in Peer": {"queue/", "app.dead"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRigs(t, everyConsume(), func(t *testing.T, g *rig, consume consumeFunc) {
+				g.options.Peer = amqpjms.Artemis()
+				g.options.Peer.QueuePrefix = r.prefix
+				g.manage(misplacedQueue())
+				g.dial()
+				g.publish(r.prefix+"q", "x")
+				done := consume(g, fromQueue("q"), amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named(r.dead)}, giveUpOnAll)
+				time.Sleep(time.Second)
+				require.ErrorContains(t, g.Status().Err, `name it "app::app.dead"`)
+				require.NoError(t, g.Close(g.within(time.Minute)))
+				<-done
+				require.Len(t, g.stored(r.prefix+"q"), 1)
+				require.Empty(t, g.stored(r.prefix+r.dead))
+				require.Contains(t, g.logs.String(), "app::app.dead")
+			})
+		})
+	}
+}
+
+func TestDeadLetterMovesOnceItsQueueIsRepaired(t *testing.T) {
+	withRigs(t, everyConsume(), func(t *testing.T, g *rig, consume consumeFunc) {
+		change := g.manage(misplacedQueue())
+		g.dial()
+		g.publish("q", "x")
+		done := consume(g, fromQueue("q"), amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named("app.dead"), Limit: 1}, giveUpOnAll)
+		time.Sleep(time.Minute)
+		require.Empty(t, g.stored("app.dead"))
+		change(resources{"queue.app.dead": `["app.dead"]`})
+		require.NoError(t, <-done)
+		require.Len(t, g.stored("app.dead"), 1)
+	})
+}
+
+func TestMissingDeadLetterQueueIsCheckedWhenItAppears(t *testing.T) {
+	withRigs(t, everyConsume(), func(t *testing.T, g *rig, consume consumeFunc) {
+		change, created := g.manage(resources{}), make(chan struct{})
+		g.broker.Answer = func(a amqptest.Attach) (answer amqptest.Answer) {
+			select {
+			case <-created:
+			default:
+				if a.Address == "app.dead" {
+					answer.Refuse = "amqp:not-found"
+				}
+			}
+			return answer
+		}
+		g.dial()
+		g.publish("q", "x")
+		done := consume(g, fromQueue("q"), amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named("app.dead")}, giveUpOnAll)
+		time.Sleep(time.Minute)
+		change(misplacedQueue())
+		close(created)
+		require.NoError(t, <-done)
+		require.Empty(t, g.stored("app.dead"))
+		require.Len(t, g.stored("q"), 1)
+	})
+}
+
+func TestCheckOfDeadLetterQueueSparesCorrectPrograms(t *testing.T) {
+	knows := func(known resources) func(*rig) { return func(g *rig) { g.manage(known) } }
+	for name, r := range map[string]struct {
+		dead     string
+		setUp    func(*rig)
+		requests int // for all letters
+	}{
+		"a queue on its own address":      {"app.dead", knows(resources{"queue.app.dead": `["app.dead"]`}), 1},
+		"an address, or a new queue":      {"app.dead", knows(resources{}), 1},
+		"an address with a divert":        {"app.dead", knows(resources{"queue.app.dead": `["app"]`, "address.app.dead": `[["divert"]]`}), 2},
+		"an answer that is not JSON":      {"app.dead", knows(resources{"queue.app.dead": `app`}), 1},
+		"a full name":                     {"app::app.dead", knows(misplacedQueue()), 0},
+		"a user who may not manage":       {"app.dead", func(*rig) {}, 0},
+		"another address for the service": {"app.dead", func(g *rig) { g.broker.Managed = true }, 1},
+		"a user without temporary queues": {"app.dead", func(g *rig) {
+			g.manage(resources{})
+			g.answer("", amqptest.Answer{Refuse: "amqp:unauthorized-access"})
+		}, 0},
+		"only the sessions that a transaction needs": {"app.dead", func(g *rig) {
+			g.manage(resources{})
+			g.broker.Sessions = 3
+		}, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRigs(t, everyConsume(), func(t *testing.T, g *rig, consume consumeFunc) {
+				r.setUp(g)
+				g.dial()
+				g.publish("q", "1", "2", "3")
+				require.NoError(t, <-consume(g, fromQueue("q"), amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named(r.dead), Limit: 3}, giveUpOnAll))
+				require.Len(t, g.stored(r.dead), 3)
+				require.Equal(t, r.requests, g.frames("transfer", "_AMQ_ResourceName"))
+				require.EqualValues(t, 3, g.Status().Sent)
+				require.NotContains(t, g.logs.String(), "cannot move")
+			})
+		})
+	}
+}
