@@ -2,8 +2,8 @@ package amqptest
 
 import "github.com/Azure/go-amqp"
 
-// Management is the address of RabbitMQ's management node.
-const Management = "/management"
+// RabbitManagement is the address of RabbitMQ's management node.
+const RabbitManagement = "/management"
 
 // manage answers a request on its connection's link from the management node.
 func (l *link) manage(encoded []byte) {
@@ -21,7 +21,7 @@ func (l *link) manage(encoded []byte) {
 		return
 	}
 	for _, replies := range l.conn.links {
-		if replies.Receiver && replies.Address == Management {
+		if replies.Receiver && replies.Address == RabbitManagement {
 			replies.send(message{body: reply}, true)
 		}
 	}

@@ -163,7 +163,7 @@ func TestMessageStaysWhileItsSafetyCopyFails(t *testing.T) {
 
 func TestSafetyCopyUsesAQueueThatTheClientCannotDeclare(t *testing.T) {
 	withRigs(t, map[string]func(*rig){
-		"no permission": func(g *rig) { g.answer(amqptest.Management, amqptest.Answer{Refuse: "amqp:unauthorized-access"}) },
+		"no permission": func(g *rig) { g.answer(amqptest.RabbitManagement, amqptest.Answer{Refuse: "amqp:unauthorized-access"}) },
 		"no connection": func(g *rig) { g.down.Store(true) },
 	}, func(t *testing.T, g *rig, hinder func(*rig)) {
 		g.serveRabbitMQ(nil)
