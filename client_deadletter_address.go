@@ -14,11 +14,16 @@ import (
 // checkDeadLetterQueue returns an error if Artemis would accept the dead letters and drop them, as it does if DeadLetter
 // is the bare name of a queue whose address has another name. It asks the broker before the link's first letter. After
 // an error it asks again at each try, so that the letters move once an operator has repaired the queue.
+//
+// A slow answer only fails this try, so that it does not block the handler. A message that cannot return to the broker is
+// then sent unchecked instead, because a stop would lose it.
 func (s *consumption) checkDeadLetterQueue(ctx context.Context) error {
 	k := s.conn
-	if !k.detected.routesByAddress() || !k.isIdentified() || s.ending() && !s.canReturn() { // such a message has only this try
+	if !k.detected.routesByAddress() || !k.isIdentified() || k.managementIsSilent.Load() {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, k.briefLimit())
+	defer cancel()
 	_, err := s.deadLetterCheck.get(ctx, k, func() (bool, error) {
 		name, address := k.findOtherAddress(s.options.DeadLetter)
 		if address == "" {
@@ -27,7 +32,13 @@ func (s *consumption) checkDeadLetterQueue(ctx context.Context) error {
 		return false, stuckError(fmt.Sprintf("a message waits, because Artemis would drop its dead letter: "+
 			"the queue's address has another name, so name it %q (ConsumeOptions.DeadLetter)", address+"::"+name))
 	})
-	return err
+	switch {
+	case err == nil || err != ctx.Err():
+		return err
+	case !s.canReturn():
+		return nil
+	}
+	return fmt.Errorf("the broker has yet to say whether the queue can be reached: %w", err)
 }
 
 // noteFailedCopy repeats the check of a missing queue, because an operator may create that queue on any address.
@@ -54,6 +65,11 @@ func (k *connection) findOtherAddress(queue Destination) (name, address string) 
 	}
 	ctx, cancel := context.WithTimeout(k.ctx, connectLimit)
 	defer cancel()
+	defer func() {
+		if ctx.Err() != nil { // as if the broker has another management address
+			k.managementIsSilent.Store(true)
+		}
+	}()
 	if k.attachOnly(ctx, artemisManagement()) != nil {
 		return name, ""
 	}

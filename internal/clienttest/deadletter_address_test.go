@@ -118,13 +118,12 @@ func TestCheckOfDeadLetterQueueSparesCorrectPrograms(t *testing.T) {
 		setUp    func(*rig)
 		requests int // for all letters
 	}{
-		"a queue on its own address":      {"app.dead", knows(resources{"queue.app.dead": `["app.dead"]`}), 1},
-		"an address, or a new queue":      {"app.dead", knows(resources{}), 1},
-		"an address with a divert":        {"app.dead", knows(resources{"queue.app.dead": `["app"]`, "address.app.dead": `[["divert"]]`}), 2},
-		"an answer that is not JSON":      {"app.dead", knows(resources{"queue.app.dead": `app`}), 1},
-		"a full name":                     {"app::app.dead", knows(misplacedQueue()), 0},
-		"a user who may not manage":       {"app.dead", func(*rig) {}, 0},
-		"another address for the service": {"app.dead", func(g *rig) { g.broker.Managed = true }, 1},
+		"a queue on its own address": {"app.dead", knows(resources{"queue.app.dead": `["app.dead"]`}), 1},
+		"an address, or a new queue": {"app.dead", knows(resources{}), 1},
+		"an address with a divert":   {"app.dead", knows(resources{"queue.app.dead": `["app"]`, "address.app.dead": `[["divert"]]`}), 2},
+		"an answer that is not JSON": {"app.dead", knows(resources{"queue.app.dead": `app`}), 1},
+		"a full name":                {"app::app.dead", knows(misplacedQueue()), 0},
+		"a user who may not manage":  {"app.dead", func(*rig) {}, 0},
 		"a user without temporary queues": {"app.dead", func(g *rig) {
 			g.manage(resources{})
 			g.answer("", amqptest.Answer{Refuse: "amqp:unauthorized-access"})
@@ -147,4 +146,28 @@ func TestCheckOfDeadLetterQueueSparesCorrectPrograms(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSilentManagementServiceDoesNotBlockTheConsumer(t *testing.T) {
+	type row struct {
+		from    amqpjms.Consumer
+		answer  amqptest.Answer
+		within  time.Duration
+		letters int
+	}
+	withRigs(t, map[string]row{
+		"the queue exists":     {fromQueue("q"), amqptest.Answer{}, 30 * time.Second, 3},
+		"the queue is missing": {fromQueue("q"), amqptest.Answer{Refuse: "amqp:not-found"}, time.Minute, 0},
+		"pre-settled":          {amqpjms.Consumer{Destination: amqpjms.Queue.Named("q"), PreSettled: true}, amqptest.Answer{}, 4 * time.Second, 3},
+	}, func(t *testing.T, g *rig, row row) {
+		g.broker.Managed = true
+		g.answer("dead", row.answer)
+		g.dial()
+		g.publish("q", "x", "x", "x", "1", "2")
+		g.consume(row.from, &amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named("dead")}, failFor("x", amqpjms.ErrPermanent))
+		time.Sleep(row.within)
+		require.Equal(t, "1 2", g.handled.String())
+		require.Len(t, g.stored("dead"), row.letters)
+		require.Equal(t, 1, g.frames("transfer", "_AMQ_ResourceName"))
+	})
 }

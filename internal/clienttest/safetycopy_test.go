@@ -332,6 +332,30 @@ func TestLastDeliveryIsCopiedOverASlowLink(t *testing.T) {
 	})
 }
 
+func TestLastDeliveryIsCopiedAlthoughTheDeclarationIsSlow(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.serveRabbitMQ(nil)
+		g.broker.Manage = func(string, string, map[string]any) (string, any) { return "", nil }
+		g.dial()
+		g.publishFromQuorumQueue(20, "1")
+		require.NoError(t, <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 1}, nil))
+		require.Equal(t, "1", g.storedTexts(rabbitSafety))
+	})
+}
+
+func TestLargeLastDeliveryDoesNotCostOthersTheirCopies(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.serveRabbitMQ(nil)
+		g.answer(rabbitSafety, amqptest.Answer{MaxMessage: 2000})
+		g.dial()
+		fitsWithoutNotes, tooLarge := strings.Repeat("x", 1880), strings.Repeat("y", 2000)
+		g.publishFromQuorumQueue(20, "1", fitsWithoutNotes, tooLarge, "4")
+		require.NoError(t, <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Held: 4, Limit: 4}, nil))
+		require.Equal(t, "1 "+fitsWithoutNotes+" 4", g.storedTexts(rabbitSafety))
+		require.NotContains(t, g.logged("cannot make a safety copy"), "DeadLetter")
+	})
+}
+
 func TestLastDeliveryIsHandledIfItsCopyFails(t *testing.T) {
 	withRigs(t, map[string]amqptest.Answer{
 		"forbidden": {Refuse: "amqp:unauthorized-access"},
@@ -376,6 +400,16 @@ func TestBrokerJKeepsARejectedMessageFromItsConsumer(t *testing.T) {
 			g.runWorkers(w, func() error { calls++; return amqpjms.ErrPermanent })
 			require.Equal(t, 16, calls)
 		})
+	})
+}
+
+func TestBrokerJBrowserEndsAlthoughItGivesUp(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.announce(namedBrokerJ, "9.2.1")
+		g.dial()
+		g.broker.Publish("q", must((&amqp.Message{Header: &amqp.MessageHeader{DeliveryCount: 16}, Value: "a"}).MarshalBinary()))
+		browser := amqpjms.Consumer{Destination: amqpjms.Queue.Named("q"), Browse: true}
+		require.NoError(t, <-g.consume(browser, &amqpjms.ConsumeOptions{UntilEmpty: true}, failFor("a", amqpjms.ErrPermanent)))
 	})
 }
 
