@@ -19,7 +19,8 @@ type record struct {
 	refused      bool   // the broker has rejected it for a reason of its own
 	bounced      bool   // the broker has rejected it only because it had waited for room
 	arrivals     int    // how often its queue has taken it for good
-	deadLetters  int    // how often the dead-letter queue has
+	deadLetters  int    // how often a dead-letter or safety queue has, as it was given up
+	hasLastCopy  bool   // a safety queue has the copy of its last delivery
 	deadLetterIn string // the last transaction that has committed a dead letter of it, or ""
 
 	// Its time in the queue.
@@ -32,7 +33,10 @@ type record struct {
 	missedCommits     int         // those that went ahead without it, as the broker had closed its link
 	missedDeadLetters int         // how many of the missed commits had its dead letter
 	charges           []charge
-	stalledStops      int              // how many of the charges are for a link that a Client left unsettled, as a fault disturbed its stop
+	lastDelivery      *lastDelivery    // nil until then, or if no Client can tell
+	returnedDoomed    int              // how often it has returned after its handlers had failed for good
+	requeued          bool             // it was given up, but has returned
+	setAside          bool             // it was given up as undeliverable here
 	dropped           bool             // at the limit of deliveries
 	left              bool             // it is no longer in the queue
 	outcome           protocol.Outcome // the one with which it has left
@@ -41,25 +45,36 @@ type record struct {
 	runs, failed int
 	handedBack   int // by itself, or with its batch
 	succeeded    bool
-	doomed       bool // they have failed for good, or Attempts times
+	doomed       bool          // they have failed for good, or Attempts times
+	doomedAt     time.Duration // when they first had
 
 	notSentBy *call // the one that has returned ErrNotSent for it, or nil
 }
 
-func (m *message) noteFailure(err error) {
+// A lastDelivery is the last one that a default quorum queue allows.
+type lastDelivery struct {
+	job *job
+	at  time.Duration
+}
+
+func (m *message) noteFailure(err error, now time.Duration) {
 	m.failed++
 	m.doomed = m.doomed || errors.Is(err, amqpjms.ErrPermanent) || m.to.attempts > 0 && m.failed >= m.to.attempts
+	if m.doomed && m.doomedAt == 0 {
+		m.doomedAt = now
+	}
 }
 
 // A queueRecord is what has happened to a queue at any time.
 type queueRecord struct {
-	wasShared   bool // it had several receivers at once
-	lostLink    bool // a receiver has ended with its connection, or the broker has closed it
-	rolledBack  bool // a transaction has given inputs back
-	partlyTaken bool // a job that could take no more has given messages back, behind others that had returned
-	takenAtStop bool // likewise for a job whose first message of any group came while it stopped
-	crowdedFor  map[*client]bool
-	blockedAt   time.Duration // the last time at which it had been full for blockedAfter
+	wasShared    bool // it had several receivers at once
+	lostLink     bool // a receiver has ended with its connection, or the broker has closed it
+	rolledBack   bool // a transaction has given inputs back
+	partlyTaken  bool // a job that could take no more has given messages back, behind others that had returned
+	takenAtStop  bool // likewise for a job whose first message of any group came while it stopped
+	crowdedFor   map[*client]bool
+	blockedUntil time.Duration // by a fault
+	blockedAt    time.Duration // the last time at which it had been full for blockedAfter
 }
 
 // A jobRecord is what has been seen of a job.
@@ -72,6 +87,8 @@ type jobRecord struct {
 	confirmed     bool                // the broker has said that it has nothing for it
 	withheld      []withheld          // when it last said so
 	unreported    map[result]int      // how often the broker has seen a result, less how often Settled has told of it
+	requeued      int                 // how often it has given up on a message that has returned
+	setAside      int                 // how many of those were undeliverable here
 	lastLink      *receiver
 	returned      bool
 	endedEarly    bool // with an error, or perhaps by its Limit
@@ -85,18 +102,12 @@ type withheld struct {
 	by *socket
 }
 
-// noteAttach notes a job's new link.
-func (j *job) noteAttach(r *receiver) {
-	if last := j.lastLink; last != nil {
-		lostMessages := last.conn.socket.failed && last.mostHeld > 0
-		r.followsLoss = last.followsLoss || lostMessages
-	}
-	j.lastLink = r
-}
-
 // noteDelivery notes whether the broker itself lets a message overtake one of its group.
 func (w *world) noteDelivery(r *receiver, e *entry) {
 	e.holder, r.mostHeld = r, max(r.mostHeld, len(r.unsettled))
+	if r.job != nil && w.copiesAtLimit() && e.returns == w.deliveryLimit-1 {
+		e.lastDelivery = &lastDelivery{r.job, w.now()}
+	}
 	if e.group != "" && r.firstGroupAt == 0 {
 		r.firstGroupAt = math.MaxInt64
 		r.conn.socket.down.afterArrival(func() { r.firstGroupAt = w.now() })
@@ -132,6 +143,16 @@ func (m *message) cannotCommit() bool {
 func (q *queue) hasInputThatCannotCommit() bool {
 	for e := range q.entries {
 		if e.cannotCommit() {
+			return true
+		}
+	}
+	return false
+}
+
+// hasWork reports whether the queue has a message that no consumer has set aside.
+func (q *queue) hasWork() bool {
+	for e := range q.entries {
+		if !e.setAside {
 			return true
 		}
 	}

@@ -41,6 +41,8 @@ type entry struct {
 	returns int      // that count as deliveries
 	turn    int      // of its first delivery to the receiver that has it
 	arrival *arrival // nil for a message of the backlog
+
+	undeliverableTo []*receiver
 }
 
 func (w *world) addQueue(plan *queuePlan) {
@@ -54,13 +56,18 @@ func (w *world) addQueue(plan *queuePlan) {
 		if err != nil || encodeErr != nil || parseErr != nil {
 			panic("simulation: cannot encode " + m.label)
 		}
+		e.returns = m.returnedBefore
 		q.store(e)
 	}
 }
 
 // store adds a message that has arrived for good.
 func (q *queue) store(e *entry) {
-	q.judgeArrival(q, e.message)
+	if q.kind == letters {
+		q.judgeLetter(q, e)
+	} else {
+		q.judgeArrival(q, e.message)
+	}
 	q.places++
 	e.place, q.ready = q.places, append(q.ready, e)
 	q.entries[e], q.bytes = true, q.bytes+e.bytes
@@ -128,5 +135,5 @@ func (q *queue) mayGive(r *receiver, e *entry) bool {
 		return strings.Contains(r.link.Selector, "'"+e.input.label+"'")
 	}
 	owner := q.owners[e.group]
-	return owner == nil || owner == r
+	return (owner == nil || owner == r) && !slices.Contains(e.undeliverableTo, r)
 }

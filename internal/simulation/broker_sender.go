@@ -42,7 +42,7 @@ func (q *queue) isFull(without *client) bool {
 
 // block stops the senders of the queue for a time.
 func (q *queue) block(lasts time.Duration) {
-	q.blocked = true
+	q.blocked, q.blockedUntil = true, q.now()+lasts
 	q.regulate()
 	q.after(lasts, func() {
 		q.event("", "%s takes messages again", q.name)

@@ -63,7 +63,7 @@ func (t *transaction) commit() protocol.State {
 	}
 	t.end("is committed")
 	for _, a := range t.posted {
-		if a.queue.name == deadLetters {
+		if a.queue.kind == letters {
 			a.entry.deadLetterIn = t.id
 		}
 	}

@@ -20,9 +20,6 @@ func (w *world) noteCharge(r *receiver, e *entry, s protocol.State, chosen bool)
 		reason = lossCounts
 	case r.job.client.stopping:
 		reason = stopCounts
-		if c := r.job.client; !chosen && c.disturbedUntil >= c.stoppedAt {
-			e.stalledStops++
-		}
 	case !chosen && r.sawRefusal:
 		reason = refusalCounts
 	default:
@@ -35,6 +32,7 @@ func (w *world) noteCharge(r *receiver, e *entry, s protocol.State, chosen bool)
 func (w *world) noteDropped(m *message) {
 	w.event(m.label, "the broker drops %s at its limit of %d deliveries", m.label, w.deliveryLimit)
 	m.left, m.dropped = true, true
+	w.judgeLastCopy(m)
 }
 
 // judgeDropped checks at the end that the manual gives a reason for each delivery that a dropped message

@@ -8,15 +8,6 @@ import (
 
 // judgeArrival checks a message that a queue takes for good.
 func (w *world) judgeArrival(q *queue, m *message) {
-	if q.name == deadLetters {
-		w.event(m.label, "%s is a dead letter", m.label)
-		m.deadLetters++
-		if m.deadLetters > 1 && m.to.transacted && !w.allows(commitMissesInputs, m.deadLetters <= 1+m.missedDeadLetters) &&
-			!w.allows(routerHasNoTransactions, w.quirks.ignoresTransactionalState) {
-			w.fail(exactlyOnce, m, "%s is a dead letter for the second time", m.label)
-		}
-		return
-	}
 	m.arrivals++
 	if m.group != "" && q.kind == input {
 		m.previous, q.lastOf[m.group] = q.lastOf[m.group], m
@@ -48,6 +39,7 @@ func (m *message) isSplitTwice() bool {
 func (w *world) judgeOutcome(j *job, m *message, o protocol.Outcome) {
 	m.left, m.outcome = true, o
 	j.settled++
+	w.judgeKept(j, m, o)
 	givenUp := o == protocol.Rejected || m.deadLetters > 0
 	switch {
 	case !givenUp && !m.succeeded:
@@ -59,6 +51,26 @@ func (w *world) judgeOutcome(j *job, m *message, o protocol.Outcome) {
 	case m.to.transacted:
 		w.judgeOrder(m)
 	}
+}
+
+// judgeReturn checks an input that stays in its queue, although the job may have given it up.
+func (w *world) judgeReturn(j *job, m *message, s protocol.State) {
+	if m.doomed {
+		m.returnedDoomed++
+	}
+	if s.Outcome != protocol.Rejected && !s.UndeliverableHere {
+		return
+	}
+	m.requeued = true
+	j.requeued++
+	if s.UndeliverableHere {
+		m.setAside = true
+		j.setAside++
+	}
+	if m.to.deadLetter {
+		w.fail(exactlyOnce, m, "%s is left in its queue, although it has a DeadLetter queue", m.label)
+	}
+	w.judgeGivenUp(j, m)
 }
 
 // judgeOutputs checks at the end that an input has its outputs if it was handled, and otherwise none.

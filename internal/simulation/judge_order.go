@@ -14,6 +14,9 @@ func (w *world) judgeStart(j *job, batch []*message) {
 	for _, m := range batch {
 		j.running[m.group] = m
 		m.runs++
+		if m.lastDelivery != nil && m.lastDelivery.job == j {
+			w.judgeLastCopy(m)
+		}
 		w.judgeNotSent(m)
 	}
 }
@@ -41,11 +44,10 @@ func (w *world) judgeOrder(m *message) {
 	q := w.queues[m.to.name]
 	for e := m.previous; e != nil; e = e.previous {
 		switch {
-		case e.left, !m.to.transacted && (e.succeeded || e.doomed):
+		case e.left, e.requeued, !m.to.transacted && (e.succeeded || e.doomed):
 		case w.allows(groupGoesOn, e.handedBack > 0):
 		case w.allows(brokerHasNoGroups, m.ahead && !w.quirks.assignsGroups && q.wasShared):
 		case w.allows(lossReorders, w.quirks.returnsBehind && q.lostLink):
-		case w.allows(countsMislead, w.sortsAfterLoss(m, e) && stalledStopPutsFirst(m, e)):
 		case w.allows(tooManyReturned, m.ahead && q.partlyTaken):
 		case w.allows(firstArrivesAtStop, m.ahead && q.takenAtStop):
 		case w.allows(outputsFollowDelivery, m.ahead && q.rolledBack):
@@ -55,22 +57,4 @@ func (w *world) judgeOrder(m *message) {
 			return
 		}
 	}
-}
-
-// sortsAfterLoss reports whether a Client may have sorted m and an earlier message by their delivery counts. The broker
-// has then delivered both in order, on one link, to a job that had lost a link with messages.
-func (w *world) sortsAfterLoss(m, earlier *message) bool {
-	if !w.quirks.returnsBehind || m.ahead {
-		return false
-	}
-	if m.holder == nil || m.holder != earlier.holder {
-		return false
-	}
-	return m.holder.followsLoss
-}
-
-// stalledStopPutsFirst reports whether m has a higher delivery count than an earlier message only because of stalled stops.
-func stalledStopPutsFirst(m, earlier *message) bool {
-	lead := len(m.charges) - len(earlier.charges)
-	return lead > 0 && lead <= m.stalledStops
 }

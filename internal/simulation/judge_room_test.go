@@ -12,7 +12,7 @@ import (
 func withSmallQueue() (s *scenario, out *queuePlan) {
 	out = &queuePlan{name: "out", kind: small, limit: 2000, pace: time.Millisecond}
 	return &scenario{quirks: classic(), sessions: 100, maxFrame: 128 << 10, credit: 10, chance: newDice(1), network: networkPlan{time.Millisecond, 1 << 30, 1 << 20},
-		queues: []*queuePlan{{name: deadLetters, kind: plain}, out}}, out
+		queues: []*queuePlan{{name: deadLetters, kind: letters}, out}}, out
 }
 
 func (s *scenario) add(label string, to *queuePlan, size int) *message {

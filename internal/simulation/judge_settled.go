@@ -29,10 +29,10 @@ func (j *job) noteResult(m *message, s protocol.State) {
 	hasOldCopy := m.missedDeadLetters > 0 && s.Transaction != m.deadLetterIn // of a commit that went ahead without it
 	atomic := j.from.transacted && j.client.quirks.keepsTransactions() && !hasOldCopy
 	switch {
+	case s.Outcome == protocol.Rejected, s.UndeliverableHere:
+		j.unreported[result{m, wasGivenUp}]++
 	case s.Outcome == protocol.Modified && s.Failed:
 		j.unreported[result{m, wasHandedBack}]++
-	case s.Outcome == protocol.Rejected:
-		j.unreported[result{m, wasGivenUp}]++
 	case s.Outcome == protocol.Accepted && m.deadLetters > 0 && (atomic || !j.lastSucceeded[m]): // else the copy is from an earlier link
 		j.unreported[result{m, wasGivenUp}]++
 	case s.Outcome == protocol.Accepted:
@@ -51,7 +51,7 @@ func (w *world) judgeSettled(j *job, r result) {
 		w.fail(verdictsAreTrue, r.message, "Settled says that %s is handled, but no handler has succeeded", r.label)
 	case r.kind == wasHandled && j.from.transacted && !r.left && !w.allows(commitMissesInputs, r.missed() > 0):
 		w.fail(verdictsAreTrue, r.message, "Settled says that %s is handled before that is committed", r.label)
-	case r.kind == wasGivenUp && !j.from.transacted && j.busy >= j.handlers:
+	case r.kind == wasGivenUp && !j.from.transacted && j.busy >= j.handlers && !w.allows(returnFreesHandler, r.requeued):
 		w.fail(verdictsAreTrue, r.message, "Settled is called for %s while all %d handlers of %s are running", r.label, j.handlers, j.name)
 	}
 }
@@ -59,7 +59,7 @@ func (w *world) judgeSettled(j *job, r result) {
 // judgeReports checks at the end that a job has reported each result once.
 func (w *world) judgeReports(j *job) {
 	for r, n := range j.unreported {
-		committed := j.from.transacted && (r.kind == wasHandled || r.kind == wasGivenUp && j.from.deadLetter)
+		committed := j.from.transacted && (r.kind == wasHandled || r.kind == wasGivenUp && (j.from.deadLetter || w.needsCopy(j.consumerPlan, r.message)))
 		switch {
 		case n == 0, !j.listens:
 		case w.allows(outcomeCanBeLost, n < 0 && !committed && j.client.hadLoss):

@@ -87,6 +87,9 @@ func (w *world) judgeDone(j *job) {
 	if !j.untilEmpty || j.limit > 0 && j.finished >= j.limit {
 		return
 	}
+	if j.lastLink.hasSetAside() {
+		w.fail(verdictsAreTrue, nil, "%s with UntilEmpty returns nil, but has left messages in the queue", j.name)
+	}
 	if !j.confirmed {
 		w.fail(verdictsAreTrue, nil, "%s with UntilEmpty returns nil, but the broker has not confirmed that", j.name)
 	}
@@ -98,9 +101,10 @@ func (w *world) judgeDone(j *job) {
 	}
 }
 
-// judgeLimit checks at the end that a job has taken as many messages as its Limit.
+// judgeLimit checks at the end that a job has taken as many messages as its Limit. A message that comes
+// again after it was given up need not count again.
 func (w *world) judgeLimit(j *job) {
-	if j.fulfilled && j.settled != j.limit && !w.allows(limitCountsWhatIsKnown, j.client.hadLoss) {
+	if j.fulfilled && (j.settled > j.limit || j.settled+j.requeued < j.limit) && !w.allows(limitCountsWhatIsKnown, j.client.hadLoss) {
 		w.fail(verdictsAreTrue, nil, "%s with a Limit of %d has returned nil after %d messages", j.name, j.limit, j.settled)
 	}
 }

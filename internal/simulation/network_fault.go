@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 
 	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
 )
@@ -18,9 +19,12 @@ func (c *client) dial(context.Context, string, string) (net.Conn, error) {
 	if c.killed || c.now() < c.unreachableUntil {
 		return nil, errors.New("connection refused")
 	}
-	c.dials++
-	c.socket = c.newSocket(c, fmt.Sprintf("%s/%d", c.name, c.dials))
-	return c.socket, nil
+	s := c.newSocket(c, fmt.Sprintf("%s/%d", c.name, len(c.sockets)+1))
+	c.sockets = append(c.sockets, s)
+	if c.socket == nil || c.socket.failed { // otherwise its first attach tells what it is for
+		c.socket = s
+	}
+	return s, nil
 }
 
 // passed counts a frame that has arrived, and lets the faults strike that have waited for it.
@@ -53,7 +57,11 @@ func (s *socket) strike(f *fault) {
 	case alarm:
 		s.raiseAlarm(f.lasts)
 	case blockedLetters:
-		s.queues[deadLetters].block(f.lasts)
+		for _, q := range s.queues {
+			if q.kind == letters || strings.HasSuffix(q.name, safetySuffix) {
+				q.block(f.lasts)
+			}
+		}
 		s.watchStarving(s.now()+f.lasts, nil)
 	case closedReceiver, closedSender:
 		s.far.closeLink(f.kind == closedReceiver)

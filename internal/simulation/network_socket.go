@@ -19,6 +19,7 @@ type socket struct {
 	client   *client
 	far      *connection
 	up, down *pipe
+	manages  bool // it is for the management node, so its end disturbs no call
 
 	readable            *sync.Cond
 	inbox               []byte
@@ -76,7 +77,9 @@ func (s *socket) arriveAtClient(b []byte) {
 func (s *socket) fail(err error) {
 	if !s.failed {
 		s.failed, s.failedAt, s.readErr, s.writeErr = true, s.now(), err, errors.New("broken pipe")
-		s.client.disturb(0)
+		if !s.manages {
+			s.client.disturb(0)
+		}
 		s.event("", "%s ends for its Client: %v", s.name, err)
 		s.readable.Broadcast()
 		s.up.changed.Broadcast()

@@ -16,11 +16,18 @@ type scenario struct {
 	window        uint32        // frames that a session takes ahead; 0 for any number
 	deliveryLimit int           // of the inputs; 0 for none
 	chance        dice          // for what the broker decides during the run
+	manager       managerPlan
 	network       networkPlan
 	queues        []*queuePlan
 	clients       []*clientPlan
 	faults        []fault
 	messages      []*message // all of them, with their outputs
+}
+
+// A managerPlan says until when RabbitMQ's management node refuses or ignores each request.
+type managerPlan struct {
+	until   time.Duration
+	ignores bool
 }
 
 // A networkPlan holds for each direction of each connection.
@@ -37,6 +44,7 @@ const (
 	input     queueKind = "input"     // Clients consume it
 	direct    queueKind = "direct"    // like input, but a router stores nothing, and its consumer answers the sender
 	plain     queueKind = "plain"     // keeps every message
+	letters   queueKind = "letters"   // keeps dead letters or safety copies
 	small     queueKind = "small"     // has little room, and a consumer at the broker that keeps it empty
 	topic     queueKind = "topic"     // has one subscriber
 	crowded   queueKind = "crowded"   // a topic with a second subscriber, whose queue is full
@@ -54,11 +62,14 @@ func (k queueKind) takesNothing() bool {
 	return k == full || k == missing || k == forbidden || k == unstorable || k == unroutable
 }
 
-// The plain queues of every scenario.
+// The queues of every scenario.
 const (
 	deadLetters  = "dead"
 	namedReplies = "replies"
 )
+
+// safetySuffix names the safety queue of an input on RabbitMQ.
+const safetySuffix = ".amqpjms-dead"
 
 // A queuePlan describes a destination.
 type queuePlan struct {
@@ -72,6 +83,9 @@ type queuePlan struct {
 	attempts   int
 	deadLetter bool
 
+	safety        *queuePlan // for the copies of an input; nil if the broker deletes none of its rejected messages
+	keepsRejected bool       // on RabbitMQ it has a dead-letter exchange, and on Classic no other queue has its messages
+
 	backlog []*message // is there at the start
 }
 
@@ -82,6 +96,10 @@ type message struct {
 	size      int        // of its body
 	group     string
 	scheduled bool // it has a schedule of Classic's that repeats too often
+
+	// These are for a message of a backlog.
+	transient      bool // it is not persistent
+	returnedBefore int  // deliveries that it has used up
 
 	// These are for the handler of an input.
 	takes     time.Duration
@@ -124,6 +142,7 @@ type consumerPlan struct {
 	grace                        time.Duration
 	slowness                     int  // multiplies the time that a message takes
 	listens                      bool // it sets Settled
+	noSafetyCopy                 bool
 	stubborn                     bool // its handler ignores its context
 }
 
@@ -174,7 +193,7 @@ const (
 	alarm          faultKind = "alarm" // it takes no transfer of any Client
 	closedReceiver faultKind = "close of a receiver"
 	closedSender   faultKind = "close of a sender"
-	blockedLetters faultKind = "block of the dead-letter queue"
+	blockedLetters faultKind = "block of the dead-letter and safety queues"
 )
 
 // isConsumed reports whether the Clients can empty a queue.
@@ -182,15 +201,20 @@ func (s *scenario) isConsumed(q *queuePlan) bool {
 	return q.kind == input && (!q.transacted || s.quirks.keepsTransactions())
 }
 
+// copiesAtLimit reports whether a Client can tell a message's last delivery.
+func (s *scenario) copiesAtLimit() bool {
+	return s.quirks.hasQuorumQueues && s.deliveryLimit == s.quirks.defaultLimit
+}
+
 // String describes the scenario, without its messages.
 func (s *scenario) String() string {
 	var b strings.Builder
 	n := s.network
 	fmt.Fprintf(&b, "%s with %d sessions, %d messages; delay %v, %d KB/s, buffer %d KB\n", s.quirks.name, s.sessions, len(s.messages), n.delay, n.bandwidth>>10, n.buffer>>10)
-	fmt.Fprintf(&b, "session window %d, limit of deliveries %d\n", s.window, s.deliveryLimit)
+	fmt.Fprintf(&b, "session window %d, limit of deliveries %d, management fails until %v (silently: %t)\n", s.window, s.deliveryLimit, s.manager.until, s.manager.ignores)
 	for _, q := range s.queues {
 		if q.kind == input || q.kind == direct {
-			fmt.Fprintf(&b, "queue %s: backlog %d, limit %d, transacted %t, Attempts %d, DeadLetter %t\n", q.name, len(q.backlog), q.limit, q.transacted, q.attempts, q.deadLetter)
+			fmt.Fprintf(&b, "queue %s: backlog %d, limit %d, transacted %t, Attempts %d, DeadLetter %t, keeps rejected %t\n", q.name, len(q.backlog), q.limit, q.transacted, q.attempts, q.deadLetter, q.keepsRejected)
 		} else if q.kind == small {
 			fmt.Fprintf(&b, "queue %s: limit %d, emptied by one message in %v\n", q.name, q.limit, q.pace)
 		}
@@ -198,7 +222,7 @@ func (s *scenario) String() string {
 	for _, c := range s.clients {
 		fmt.Fprintf(&b, "%s starts at %v and %s (%v): ClientID %q, MaxSessions %d, %d calls that send\n", c.name, c.start, c.ending, c.stop, c.id, c.maxSessions, len(c.calls))
 		for _, p := range c.consumers {
-			fmt.Fprintf(&b, "  consumes %s: Handlers %d, Held %d, Batch %d, Limit %d, UntilEmpty %t, Grace %v, Settled %t\n", p.from.name, p.handlers, p.held, p.batch, p.limit, p.untilEmpty, p.grace, p.listens)
+			fmt.Fprintf(&b, "  consumes %s: Handlers %d, Held %d, Batch %d, Limit %d, UntilEmpty %t, Grace %v, Settled %t, NoSafetyCopy %t\n", p.from.name, p.handlers, p.held, p.batch, p.limit, p.untilEmpty, p.grace, p.listens, p.noSafetyCopy)
 		}
 	}
 	return b.String()

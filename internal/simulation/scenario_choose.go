@@ -40,6 +40,7 @@ func choose(seed int) *scenario {
 	c.chooseFaults()
 	c.chooseWrapping()
 	c.chooseLimits()
+	c.chooseSafety()
 	c.chooseBrokerFaults()
 	c.chooseBlockedLetters()
 	c.chance = c.dice
@@ -74,7 +75,7 @@ func (c *chooser) chooseLimits() {
 }
 
 func (c *chooser) chooseBroker() {
-	c.quirks = pick(c.dice, artemis(), artemis(), classic(), classic(), classic(), brokerJ(), brokerJ(), rabbitMQ(), router())
+	c.quirks = pick(c.dice, artemis(), artemis(), classic(), classic(), classic(), brokerJ(), brokerJ(), rabbitMQ(), rabbitMQ(), router())
 	if c.quirks.name == artemis().name && c.oneIn(3) { // its address-full-policy FAIL
 		c.quirks.whenFull = rejects
 	}
@@ -124,7 +125,7 @@ func (c *chooser) queue(name string, kind queueKind) *queuePlan {
 }
 
 func (c *chooser) chooseQueues() {
-	c.queue(deadLetters, plain)
+	c.queue(deadLetters, letters)
 	c.queue(namedReplies, plain)
 	for i := range pick(c.dice, 1, 1, 2, 3, 8) {
 		c.healthy = append(c.healthy, c.queue(fmt.Sprint("out", i), plain))
@@ -157,7 +158,7 @@ func (c *chooser) room() int { return (2*c.size + overhead) * mostOutputs * c.be
 func (c *chooser) chooseInput(name string) {
 	q := c.queue(name, input)
 	c.inputs = append(c.inputs, q)
-	q.attempts, q.deadLetter = pick(c.dice, 0, 0, 1, 2, 5), c.quirks.requeuesRejected || !c.oneIn(3)
+	q.attempts, q.deadLetter = pick(c.dice, 0, 0, 1, 2, 5), !c.oneIn(3)
 	if c.quirks.passesOutcomes && c.oneIn(2) {
 		q.kind, c.failing = direct, true
 		c.span += 8*c.takes + time.Second

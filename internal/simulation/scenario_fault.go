@@ -50,9 +50,10 @@ func (c *chooser) chooseBrokerFaults() {
 	}
 }
 
-// chooseBlockedLetters blocks the dead-letter queue for minutes, and adds poison messages for it.
+// chooseBlockedLetters blocks the dead-letter and safety queues for minutes, and adds poison messages for them.
 func (c *chooser) chooseBlockedLetters() {
-	if !slices.ContainsFunc(c.inputs, func(q *queuePlan) bool { return q.deadLetter }) || !c.oneIn(4) {
+	hasLetters := func(q *queuePlan) bool { return q.deadLetter || q.safety != nil }
+	if !slices.ContainsFunc(c.inputs, hasLetters) || !c.oneIn(4) {
 		return
 	}
 	rarity := c.between(2, 12)
@@ -60,7 +61,7 @@ func (c *chooser) chooseBlockedLetters() {
 		rarity *= 20
 	}
 	for _, m := range c.messages {
-		if slices.Contains(c.inputs, m.to) && m.to.deadLetter && c.oneIn(rarity) {
+		if slices.Contains(c.inputs, m.to) && hasLetters(m.to) && c.oneIn(rarity) {
 			m.poison = true
 		}
 	}

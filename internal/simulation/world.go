@@ -41,6 +41,7 @@ func run(s *scenario, verbose bool) *world {
 	for _, plan := range s.clients {
 		w.clients = append(w.clients, w.newClient(plan))
 	}
+	w.upset(s.manager.until)
 	w.awaitWork()
 	for _, c := range w.clients {
 		c.faults = nil
@@ -64,7 +65,7 @@ func (w *world) awaitWork() {
 		if what == "" {
 			return
 		}
-		if w.now() > w.lastUpset+workLimit+w.refusalTime() {
+		if w.now() > w.lastUpset+workLimit+w.refusalTime()+w.requeueTime() {
 			w.fail(workEnds, m, "%v after the last fault, %s", workLimit, what)
 		}
 	}
