@@ -20,6 +20,7 @@ type arrival struct {
 	delivery    uint32
 	transaction string
 	entry       *entry
+	at          time.Duration
 }
 
 func (q *queue) addSender(c *connection, l *protocol.Link) *sender {
@@ -104,7 +105,7 @@ func (s *sender) take(t protocol.Transfer) {
 		q.fail(verdictsAreTrue, nil, "%s has sent a damaged message to %s (frames in different transactions: %t): %v", s.conn.socket.name, q.name, t.Torn, err)
 		return
 	}
-	a := &arrival{s, t.Delivery, t.Transaction, e}
+	a := &arrival{s, t.Delivery, t.Transaction, e, q.now()}
 	e.arrival, e.seen = a, true
 	q.event(e.label, "%s transfers %s to %s%s", s.conn.socket.name, e.label, q.name, within(t.Transaction))
 	switch {

@@ -63,7 +63,7 @@ func (w *world) judgeLetter(q *queue, e *entry) {
 		}
 	case !isSafety:
 	case w.allows(outcomeCanBeLost, m.deadLetters <= 1+m.returnedDoomed):
-	case w.allows(copyIsSentAgain, e.arrival.conn.closedSenders() > 0 || w.now()-m.doomedAt >= copyLimit):
+	case w.allows(copyIsSentAgain, e.arrival.conn.closedSenders() > 0 || e.arrival.at-m.doomedAt >= copyLimit):
 	default:
 		w.fail(copiesAreRight, m, "%s has %d safety copies, but has returned only %d times", m.label, m.deadLetters, m.returnedDoomed)
 	}
