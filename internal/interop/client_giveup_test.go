@@ -15,7 +15,7 @@ import (
 // Broker-J redelivers a rejected message without end, unless its queue has maximumDeliveryAttempts.
 func TestUntilEmptyEndsAfterRejectionsOnBrokerJ(t *testing.T) {
 	t.Parallel()
-	job := func(t *testing.T, s *site, q node) (b *paymentBook, _ error) {
+	job := func(t *testing.T, s *site, q node, deliveries int) (*paymentBook, error) {
 		c, b := s.service(t), newPaymentBook(s.name)
 		b.post(t, c, q, eachMode()...)
 		c.sendTexts(t, q, "healthy")
@@ -28,22 +28,24 @@ func TestUntilEmptyEndsAfterRejectionsOnBrokerJ(t *testing.T) {
 			}
 			return refuseAll(ctx, v)
 		})
-		t.Log(calls, err)
 		require.NoError(t, ctx.Err(), "the job has not ended by itself")
 		assert.Equal(t, 1, calls["healthy"])
+		for _, p := range b.sent {
+			assert.Equal(t, deliveries, calls[p.text], p.text)
+		}
 		return b, err
 	}
 	t.Run("without a limit", func(t *testing.T) {
 		s := installedBrokerJ().site(t)
 		q := s.node(t, "queue")
-		b, err := job(t, s, q)
+		b, err := job(t, s, q, 15+1) // the Client allows for a maximumDeliveryAttempts of up to 15
 		assert.ErrorContains(t, err, "ConsumeOptions.DeadLetter")
 		b.requireIn(t, s.service(t), q)
 	})
 	t.Run("with maximumDeliveryAttempts", func(t *testing.T) {
 		s := installedBrokerJ().site(t)
 		q, dead := s.withDeadLetters(t, s.name, "")
-		b, err := job(t, s, q)
+		b, err := job(t, s, q, 3) // as in broker-j-installed.json
 		assert.NoError(t, err)
 		c := s.service(t)
 		c.requireEmpty(t, q)
