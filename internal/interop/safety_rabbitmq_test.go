@@ -212,15 +212,25 @@ func (r safetyRabbit) testMemoryAlarm(t *testing.T) {
 	admin.requireOnly(t, safetyQueueOf(q), poison...)
 }
 
+// The second deletion comes soon after the first, and before a last delivery, whose copy has only one try.
 func (r safetyRabbit) testDeletedSafetyQueue(t *testing.T) {
-	admin, c, q := r.service(t), r.service(t), r.queue(t, "deleted")
-	before := refusePayments(t, admin, c, q)
-	c.awaitGivenUp(t, len(before.sent))
-	r.management.request(t, "DELETE", "/queues/"+safetyQueueOf(q).destination.Name, amqp.Null{})
-	after := newPaymentBook("after")
-	after.post(t, admin, q, eachMode()...)
-	c.awaitGivenUp(t, len(before.sent)+len(after.sent))
-	after.requireIn(t, admin, safetyQueueOf(q))
+	admin, c, q := r.service(t), r.service(t), r.declare(t, "deleted", map[string]any{"x-queue-type": "quorum"})
+	c.start(t, q.consumer(), amqpjms.ConsumeOptions{}, func(ctx context.Context, v amqpjms.View) error {
+		if textIn(v) == "poison" {
+			return refuseAll(ctx, v)
+		}
+		return amqpjms.ErrRedeliver
+	})
+	for n := range 2 {
+		admin.sendTexts(t, q, "poison")
+		c.awaitGivenUp(t, n+1)
+		admin.requireOnly(t, safetyQueueOf(q), "poison")
+		r.management.request(t, "DELETE", "/queues/"+safetyQueueOf(q).destination.Name, amqp.Null{})
+	}
+	b := newPaymentBook("deleted")
+	b.post(t, admin, q, eachMode()...)
+	b.search(t, admin, "safety queue", safetyQueueOf(q).consumer())
+	b.requireFound(t, 1)
 }
 
 func (r safetyRabbit) testVirtualHost(t *testing.T) {
