@@ -21,10 +21,11 @@ import (
 
 // This file shows what the brokers' pages say about dead letters and their copies, and runs the remedies.
 
-// giveUpOnNext gives up on a consumer's next message, and requires that it has this text.
+// giveUpOnNext gives up on a consumer's next message, and requires that it has this text. It makes no safety copy, so
+// the result shows what the broker does.
 func (s service) giveUpOnNext(t *testing.T, from amqpjms.Consumer, deadLetter amqpjms.Destination, text string) {
 	t.Helper()
-	options := &amqpjms.ConsumeOptions{Limit: 1, DeadLetter: deadLetter}
+	options := &amqpjms.ConsumeOptions{Limit: 1, DeadLetter: deadLetter, NoSafetyCopy: true}
 	require.NoError(t, s.Consume(patiently(t), from, options, func(_ context.Context, v amqpjms.View) error {
 		assert.Equal(t, text, textIn(v))
 		return amqpjms.Permanent(errors.New("invalid"))
