@@ -1,0 +1,107 @@
+package amqpjms
+
+import (
+	"database/sql"
+	"database/sql/driver"
+	"encoding"
+	"encoding/json"
+	"errors"
+	"reflect"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// A struct that embeds an Opt inherits its methods. An Opt has none for gob, which refuses it with an error, because
+// gob would then silently drop that struct's own fields. It has none for text and XML, because stored XML of such a
+// struct would not load.
+
+// Value implements [driver.Valuer], so that an Opt can be an argument of a database query. An unset Opt is NULL.
+func (o Opt[T]) Value() (driver.Value, error) {
+	return sql.Null[T]{V: o.v, Valid: o.ok}.Value()
+}
+
+// Scan implements [sql.Scanner], and reads NULL as unset. On error it leaves o unchanged.
+func (o *Opt[T]) Scan(src any) error {
+	if o == nil {
+		return errNilTarget()
+	}
+	var read sql.Null[T]
+	if err := read.Scan(src); err != nil {
+		return err
+	}
+	*o = Opt[T]{read.V, read.Valid}
+	return nil
+}
+
+// Set reads a value from text, for flag.Var and envconfig: a string, a decimal number, a boolean, a duration such as
+// "30s", the text form of a T that has one, or else JSON. Empty text is unset, so write an empty string as two double
+// quotes. Likewise, a string that consists only of double quotes needs two more. On error, a *[ValueError], o does
+// not change.
+func (o *Opt[T]) Set(text string) error {
+	if o == nil {
+		return errNilTarget()
+	}
+	if text == "" {
+		*o = Opt[T]{}
+		return nil
+	}
+	if onlyQuotes(text) {
+		text = strings.TrimPrefix(text, `""`)
+	}
+	var v T
+	if err := parseInto(&v, text); err != nil {
+		return optionalError[T](text, err)
+	}
+	*o = Some(v)
+	return nil
+}
+
+func onlyQuotes(text string) bool { return strings.Trim(text, `"`) == "" }
+
+// optionalError returns the ValueError for text that is not a T.
+func optionalError[T comparable](text string, err error) error {
+	switch e := err.(type) {
+	case *ValueError:
+		return e
+	case *strconv.NumError: // its text repeats the value at any length
+		err = e.Err
+	}
+	return &ValueError{What: "optional " + reflect.TypeFor[T]().String(), Value: quote(text), Err: err}
+}
+
+// parseInto reads text for [Opt.Set]. Spaces matter only in a string, or to the type's own method.
+func parseInto[T comparable](to *T, text string) (err error) {
+	trimmed := strings.TrimSpace(text)
+	switch to := any(to).(type) {
+	case encoding.TextUnmarshaler:
+		return to.UnmarshalText([]byte(text))
+	case *time.Duration:
+		if *to, err = time.ParseDuration(trimmed); err != nil {
+			return errors.New("want a number with a unit, such as 30s")
+		}
+		return nil
+	}
+	switch v := reflect.ValueOf(to).Elem(); {
+	case v.Kind() == reflect.String:
+		v.SetString(text)
+		return nil
+	case v.Kind() == reflect.Bool:
+		b, err := strconv.ParseBool(trimmed)
+		v.SetBool(b)
+		return err
+	case v.CanInt():
+		n, err := strconv.ParseInt(trimmed, 10, v.Type().Bits())
+		v.SetInt(n)
+		return err
+	case v.CanUint():
+		n, err := strconv.ParseUint(trimmed, 10, v.Type().Bits())
+		v.SetUint(n)
+		return err
+	case v.CanFloat():
+		f, err := strconv.ParseFloat(trimmed, v.Type().Bits())
+		v.SetFloat(f)
+		return err
+	}
+	return json.Unmarshal([]byte(text), to)
+}
