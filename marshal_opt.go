@@ -5,7 +5,9 @@ import (
 	"database/sql/driver"
 	"encoding"
 	"encoding/json"
+	"encoding/xml"
 	"errors"
+	"fmt"
 	"reflect"
 	"strconv"
 	"strings"
@@ -13,8 +15,7 @@ import (
 )
 
 // A struct that embeds an Opt inherits its methods. An Opt has none for gob, which refuses it with an error, because
-// gob would then silently drop that struct's own fields. It has none for text and XML, because stored XML of such a
-// struct would not load.
+// gob would then silently drop that struct's own fields.
 
 // Value implements [driver.Valuer], so that an Opt can be an argument of a database query. An unset Opt is NULL.
 func (o Opt[T]) Value() (driver.Value, error) {
@@ -55,6 +56,76 @@ func (o *Opt[T]) Set(text string) error {
 	}
 	*o = Some(v)
 	return nil
+}
+
+// UnmarshalText reads the text form used by [Opt.Set].
+func (o *Opt[T]) UnmarshalText(text []byte) error { return o.Set(string(text)) }
+
+// MarshalText returns the text form used by [Opt.Set], or an error if that would lose a part of the value.
+func (o Opt[T]) MarshalText() ([]byte, error) {
+	if !o.ok {
+		return []byte{}, nil
+	}
+	text, err := textOfOptional(o.v)
+	if err != nil {
+		return nil, err
+	}
+	if onlyQuotes(text) {
+		text += `""`
+	}
+	return []byte(text), nil
+}
+
+// UnmarshalXML reads an element with the text form used by [Opt.Set]. An element inside it is an error, as it may be
+// a field of a struct that embeds the Opt, and would be lost.
+func (o *Opt[T]) UnmarshalXML(from *xml.Decoder, start xml.StartElement) error {
+	var element struct {
+		Text       string     `xml:",chardata"`
+		Children   []xml.Name `xml:",any"`
+		Attributes []xml.Attr `xml:",any,attr"`
+	}
+	if err := from.DecodeElement(&element, &start); err != nil {
+		return err
+	}
+	unknown := element.Children
+	for _, a := range element.Attributes {
+		if a.Name.Space == "" && a.Name.Local != "xmlns" { // the others belong to XML itself
+			unknown = append(unknown, a.Name)
+		}
+	}
+	if len(unknown) > 0 {
+		return invalid("XML field", quote(unknown[0].Local), "unknown in an Opt "+ifEmbedded)
+	}
+	return o.Set(element.Text)
+}
+
+// textOfOptional returns the text from which parseInto reads v.
+func textOfOptional[T comparable](v T) (string, error) {
+	switch v := any(&v).(type) {
+	case encoding.TextMarshaler:
+		text, err := v.MarshalText()
+		return string(text), err
+	case *time.Duration:
+		return v.String(), nil
+	}
+	switch r := reflect.ValueOf(&v).Elem(); { // not fmt, which would call the type's String method
+	case r.Kind() == reflect.String:
+		return r.String(), nil
+	case r.Kind() == reflect.Bool:
+		return strconv.FormatBool(r.Bool()), nil
+	case r.CanInt():
+		return strconv.FormatInt(r.Int(), 10), nil
+	case r.CanUint():
+		return strconv.FormatUint(r.Uint(), 10), nil
+	case r.CanFloat():
+		return strconv.FormatFloat(r.Float(), 'g', -1, r.Type().Bits()), nil
+	}
+	text, err := json.Marshal(&v)
+	var read T
+	if err == nil && (parseInto(&read, string(text)) != nil || !reflect.DeepEqual(read, v)) {
+		err = invalid("optional value", fmt.Sprintf("of type %T", v), "has no text form that reads back whole")
+	}
+	return string(text), err
 }
 
 func onlyQuotes(text string) bool { return strings.Trim(text, `"`) == "" }

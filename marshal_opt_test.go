@@ -3,6 +3,7 @@ package amqpjms
 import (
 	"database/sql/driver"
 	"encoding/gob"
+	"encoding/xml"
 	"flag"
 	"io"
 	"math"
@@ -93,4 +94,52 @@ func TestGobRefusesAnOpt(t *testing.T) {
 	} {
 		assert.ErrorContains(t, gob.NewEncoder(io.Discard).Encode(v), "has no exported fields", "%T", v)
 	}
+}
+
+func testOptXML[T comparable](t *testing.T, values ...T) {
+	t.Helper()
+	type holder struct {
+		Attribute Opt[T] `xml:",attr"`
+		Element   Opt[T]
+	}
+	all := []holder{{}}
+	for _, v := range values {
+		all = append(all, holder{Some(v), Some(v)})
+	}
+	for _, want := range all {
+		var b strings.Builder
+		require.NoError(t, xml.NewEncoder(&b).EncodeElement(want, xml.StartElement{Name: xml.Name{Local: "h"}}))
+		got := all[len(all)-1]
+		require.NoError(t, xml.Unmarshal([]byte(b.String()), &got))
+		assert.Equal(t, want, got, b.String())
+	}
+}
+
+func TestOptInXML(t *testing.T) {
+	testOptXML(t, "", `"`, `""`, " ", "unset", "<a>\n")
+	testOptXML(t, false, true)
+	testOptXML[uint8](t, 0, 9)
+	testOptXML[uint32](t, 0, math.MaxUint32)
+	testOptXML[int32](t, 0, -1)
+	testOptXML(t, TextMessage)
+	testOptXML(t, 0, time.Second)
+	testOptXML(t, ID{}, ulongID(7))
+	testOptXML(t, Header{}, Header{Mode: Persistent, TTL: Some[uint32](0)})
+	assert.Error(t, errorOnly(Some(struct{ hidden int }{1}).MarshalText()))
+
+	var p Producer
+	require.NoError(t, xml.Unmarshal([]byte(`<p><Priority xmlns="a"> 9 </Priority><WireTTL/></p>`), &p))
+	assert.Equal(t, Producer{Priority: Some[uint8](9)}, p)
+	for _, wrong := range []string{`<Priority>high</Priority>`, `<Priority><v>9</v></Priority>`, `<Priority v="9"/>`} {
+		assert.ErrorAs(t, xml.Unmarshal([]byte("<p>"+wrong+"</p>"), &p), new(*ValueError), wrong)
+	}
+}
+
+func TestOptAsTextFlag(t *testing.T) {
+	var priority Opt[uint8]
+	flags := flag.NewFlagSet("", flag.ContinueOnError)
+	flags.TextVar(&priority, "priority", Some[uint8](4), "")
+	assert.Equal(t, "4", flags.Lookup("priority").DefValue)
+	require.NoError(t, flags.Parse([]string{"-priority", "0"}))
+	assert.Equal(t, Some[uint8](0), priority)
 }
