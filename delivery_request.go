@@ -1,7 +1,6 @@
 package amqpjms
 
 import (
-	"cmp"
 	"math"
 
 	"github.com/amqpjms/amqpjms/internal/wire"
@@ -104,7 +103,7 @@ func (f DelayForm) advice() string {
 
 // ignoredAt returns the error for a request that the peer would ignore.
 func (s spelling) ignoredAt(p *Peer, advice string) error {
-	why := cmp.Or(p.Product, "the peer") + " would ignore it and deliver at once" + advice
+	why := brokerName(p.Product) + " would ignore it and deliver at once" + advice
 	return &ValueError{What: s.section(), Value: quote(s.name), Err: ErrUnsupported.because(why)}
 }
 

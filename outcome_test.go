@@ -115,7 +115,7 @@ func TestSettle(t *testing.T) {
 
 	at := time.UnixMilli(1796053106157)
 	_, err := Peer{}.RetryLater(at)
-	wantValueError(t, err, "amqpjms: retry 2026-11-30 15:38:26.157 +0000 UTC: the peer is not known to delay a retry (Peer.RetriesLater)")
+	wantValueError(t, err, "amqpjms: retry 2026-11-30 15:38:26.157 +0000 UTC: the broker is not known to delay a retry (Peer.RetriesLater)")
 	o, err := Peer{RetriesLater: true}.RetryLater(at)
 	require.NoError(t, err)
 	require.Equal(t, &amqp.ModifyMessageOptions{DeliveryFailed: true, Annotations: amqp.Annotations{"x-opt-delivery-time": int64(1796053106157)}}, o)

@@ -30,10 +30,13 @@ func TestRetryWarningNamesTheGroup(t *testing.T) {
 	}
 	long := strings.Repeat("x", 1000)
 	withRigs(t, map[string]row{
-		"group id":    {text: "billing/1", want: `group="\"billing\""`},
-		"line break":  {text: "a\nb/1", want: `group="\"a\\nb\""`},
-		"long id":     {text: long + "/1", want: `x\"… (1000 bytes)"`},
-		"own key":     {text: "billing/1", key: 42, want: "group=42"},
+		"group id":    {text: "billing/1", want: "group=billing "},
+		"line break":  {text: "a\nb/1", want: `group="a\\nb"`},
+		"terminal":    {text: "a\x1b[2J\u202e/1", want: `group="a\\x1b[2J\\u202e"`},
+		"spaces":      {text: "a b=c/1", want: `group="a b=c"`},
+		"digits":      {text: "42/1", want: "group=42 attempt="},
+		"long id":     {text: long + "/1", want: `x… (1000 bytes)"`},
+		"own key":     {text: "billing/1", key: 42, want: "group=42 groupType=integer"},
 		"long binary": {text: "1", key: []byte(long), want: `78… (1000 bytes)"`},
 		"no group":    {text: "1"},
 	}, func(t *testing.T, g *rig, row row) {
@@ -56,7 +59,7 @@ func TestRetryWarningCountsTheGroupsOfABatch(t *testing.T) {
 		g.dial()
 		g.publish("q", "none", "a/1", "b/1", "a/2")
 		require.NoError(t, <-g.consumeBatches(amqpjms.ConsumeOptions{Attempts: 2, Batch: 4, BatchWait: time.Second}, func([]string) error { return io.EOF }))
-		require.Contains(t, g.logged("will retry"), `group="\"a\"" groups=2`)
+		require.Contains(t, g.logged("will retry"), "group=a groups=2")
 	})
 }
 
@@ -65,6 +68,6 @@ func TestRetryWarningOfATransactionNamesTheGroup(t *testing.T) {
 		g.dial()
 		g.publish("q", "a/1")
 		require.NoError(t, <-g.consumeTx(deadAfter(2), func(context.Context, *amqpjms.Tx, amqpjms.View) error { return io.EOF }))
-		require.Contains(t, g.logged("will retry"), `group="\"a\""`)
+		require.Contains(t, g.logged("will retry"), "group=a ")
 	})
 }

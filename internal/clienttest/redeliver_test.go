@@ -276,7 +276,7 @@ func TestLimitCountsAMessageThatIsGivenUpAfterRedeliver(t *testing.T) {
 	})
 }
 
-func TestStatusShowsThatHandedBackMessagesFillTheWindow(t *testing.T) {
+func TestStatusShowsThatHandedBackMessagesKeepComingBack(t *testing.T) {
 	type row struct {
 		held, sick int
 		takes      time.Duration
@@ -286,7 +286,7 @@ func TestStatusShowsThatHandedBackMessagesFillTheWindow(t *testing.T) {
 		"Held 1":                       {1, 1, 0, true},
 		"Held 1, slow handler":         {1, 1, 10 * time.Second, true},
 		"Held 4, slow handler":         {4, 4, 5 * time.Second, true},
-		"one message in a free window": {0, 1, 10 * time.Second, false},
+		"one message in a free window": {0, 1, 10 * time.Second, true},
 	}, func(t *testing.T, g *rig, row row) {
 		g.dial()
 		g.publish("q", slices.Repeat([]string{"sick"}, row.sick)...)

@@ -31,7 +31,7 @@ func TestConvertedAppID(t *testing.T) {
 	t.Run("the group waits, and the log names it", func(t *testing.T) {
 		client, in := start(t, "waits", amqpjms.ConsumeOptions{})
 		in.expect(t, "0", "0", "0")
-		client.awaitLog(t, `group="\"billing\"" attempt=2`)
+		client.awaitLog(t, `group=billing attempt=2`)
 	})
 
 	t.Run("Key overrides it", func(t *testing.T) {

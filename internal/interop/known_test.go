@@ -245,7 +245,7 @@ var known = map[string]byBroker{
 var (
 	durableRefused     = instead{"refused in memory", "it is refused: link: amqp:precondition-failed"}
 	ttlKept            = instead{"not lowered", "the ttl is what it was"}
-	delayRefused       = instead{"refused before send", "the delay is refused: amqpjms: delivery delay 500ms: the peer cannot delay (Producer.Peer)"}
+	delayRefused       = instead{"refused before send", "the delay is refused: amqpjms: delivery delay 500ms: RabbitMQ cannot delay (Producer.Peer)"}
 	delayRefusedByJMS  = instead{"refused before send", `the delay is refused: send: error "Remote does not support delayed message delivery"`}
 	atOnce             = instead{"not delayed", "it comes at once"}
 	notCounted         = instead{"not counted", "JMSXDeliveryCount is int 1, not int 2; JMSRedelivered is boolean false, not boolean true"}

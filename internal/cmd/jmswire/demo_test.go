@@ -154,7 +154,7 @@ func TestDemo(t *testing.T) {
 		"Qpid Broker-J x-opt-delivery-time long 1796053111157 1796053111157",
 		"ActiveMQ Classic by property AMQ_SCHEDULED_DELAY long 5000 1796053111157",
 		"Azure Service Bus x-opt-scheduled-enqueue-time timestamp 1796053111157 1796053111157",
-		"RabbitMQ amqpjms: delivery delay 5s: the peer cannot delay (Producer.Peer)",
+		"RabbitMQ amqpjms: delivery delay 5s: RabbitMQ cannot delay (Producer.Peer)",
 		"",
 	}, rows)
 	// Kinds: the applications' settings.
