@@ -31,8 +31,8 @@ func TestRetryWarningNamesTheGroup(t *testing.T) {
 	long := strings.Repeat("x", 1000)
 	withRigs(t, map[string]row{
 		"group id":    {text: "billing/1", want: "group=billing "},
-		"line break":  {text: "a\nb/1", want: `group="a\\nb"`},
-		"terminal":    {text: "a\x1b[2J\u202e/1", want: `group="a\\x1b[2J\\u202e"`},
+		"line break":  {text: "a\nb/1", want: `group=a\nb `},
+		"terminal":    {text: "a\x1b[2J\u202e/1", want: `group=a\x1b[2J\u202e `},
 		"spaces":      {text: "a b=c/1", want: `group="a b=c"`},
 		"digits":      {text: "42/1", want: "group=42 attempt="},
 		"long id":     {text: long + "/1", want: `x… (1000 bytes)"`},

@@ -27,7 +27,6 @@ type fullCase struct {
 	handle, listen  time.Duration    // how long a good message takes, and Settled; without listen, Settled is nil
 	full            time.Duration    // until then is called; 0 means ten minutes
 	passed          int              // at least so many good messages are handled by that time
-	stalled         bool             // Status.Err is set by that time
 	then            func(*fullScene) // afterwards the queue has room
 	drainsWithin    time.Duration    // once there is room; 0 means 11 s, for the longest default backoff
 	overruns        int              // stops that outlast Grace
@@ -81,9 +80,9 @@ func TestFullDeadLetterQueue(t *testing.T) {
 		"room for one letter":    {backlog: 1000, poison: firstFew(3), handle: time.Second, full: 2 * time.Minute, passed: 25, then: oneMoves, drainsWithin: time.Hour},
 		"busy handlers":          {options: options{Handlers: 3}, backlog: 600, poison: oneIn(50), handle: 701 * ms, listen: 53 * ms, passed: 588},
 		"slow handlers":          {backlog: 8, poison: firstFew(4), handle: 2 * time.Minute, full: 5 * time.Minute, passed: 1, drainsWithin: 8 * time.Minute},
-		"all groups are stuck":   {backlog: 600, groups: 2, poison: firstFew(2), stalled: true},
+		"all groups are stuck":   {backlog: 600, groups: 2, poison: firstFew(2)},
 		"some groups are free":   {backlog: 200, groups: 5, poison: firstFew(2), listen: ms, passed: 120},
-		"a job with a Limit":     {options: options{Limit: 30}, backlog: 30, poison: oneIn(10), passed: 27, stalled: true},
+		"a job with a Limit":     {options: options{Limit: 30}, backlog: 30, poison: oneIn(10), passed: 27},
 		"a job until empty":      {options: options{UntilEmpty: true}, backlog: 30, poison: oneIn(10), listen: ms, passed: 27},
 		"batches":                {options: options{Batch: 10}, backlog: 500, groups: 50, poison: oneIn(97), listen: ms, passed: 400, then: cut},
 		"batches with 1% poison": {options: options{Batch: 100}, backlog: 2000, poison: oneIn(100), full: 11 * time.Minute, passed: 1980},
@@ -93,7 +92,7 @@ func TestFullDeadLetterQueue(t *testing.T) {
 
 		"a dropped connection":          {backlog: 30, poison: oneIn(10), passed: 27, then: cut},
 		"a stop":                        {backlog: 400, poison: oneIn(10), full: 21 * time.Minute, passed: 360, then: restart},
-		"Classic's stops":               {product: "ActiveMQ", backlog: 600, groups: 5, poison: firstFew(5), stalled: true, then: restartBehind},
+		"Classic's stops":               {product: "ActiveMQ", backlog: 600, groups: 5, poison: firstFew(5), then: restartBehind},
 		"Classic's stops, slow handler": {product: "ActiveMQ", backlog: 100, groups: 5, poison: firstFew(2), handle: 29 * time.Second, passed: 15, then: restartBehind, drainsWithin: time.Hour},
 		"a stop with room and Settled":  {backlog: 20, poison: firstFew(20), listen: 3 * time.Second, full: 11 * time.Minute, then: afterRoom(restart), drainsWithin: time.Minute},
 		"a pre-settled stop with room":  {preSettled: true, backlog: 20, poison: oneIn(4), passed: 15, then: func(s *fullScene) { time.AfterFunc(5*time.Second, s.makeRoom); s.restart() }},
@@ -110,7 +109,7 @@ func TestFullDeadLetterQueue(t *testing.T) {
 		s.pass(cmp.Or(c.full, 10*time.Minute) + 7*ms)
 		status := g.Status()
 		require.GreaterOrEqual(t, int(status.Consumers[0].Handled), c.passed)
-		require.Equal(t, c.stalled, status.Err != nil, "%v", status.Err)
+		require.ErrorContains(t, status.Err, "cannot move it to the dead-letter queue")
 		if c.then != nil {
 			c.then(s)
 		}

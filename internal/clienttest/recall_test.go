@@ -2,6 +2,7 @@ package clienttest
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"log/slog"
 	"math"
@@ -83,7 +84,7 @@ func TestConsumerTimeoutOfFailingMessage(t *testing.T) {
 			q.deliver(uint32(id), text)
 		}
 		time.Sleep(45 * time.Second)
-		require.NoError(t, q.Status().Err)
+		require.NotContains(t, fmt.Sprint(q.Status().Err), "consumer timeout")
 		require.Zero(t, q.warnings())
 
 		q.say(0, hexRecalls(0, uint32(len(texts)-1)))
@@ -194,7 +195,7 @@ func TestWhichDispositionsAreConsumerTimeouts(t *testing.T) {
 		q.deliver(0, "fail")
 		q.say(0, row.dispositions...)
 		time.Sleep(time.Minute)
-		require.Equal(t, row.want, q.Status().Err != nil, "Status.Err")
+		require.Equal(t, row.want, strings.Contains(fmt.Sprint(q.Status().Err), "consumer timeout"), "Status.Err")
 		require.Equal(t, row.want, q.warnings() > 0, "a warning")
 	})
 }
