@@ -48,10 +48,6 @@ func (s *consumption) noteFailedCopy(err error) {
 	}
 }
 
-// routesByAddress reports whether the peer takes a link's target for an address, and drops a message if that address has
-// no queue, although a queue of that name exists.
-func (p *Peer) routesByAddress() bool { return p.Product == productArtemis }
-
 // findOtherAddress returns a queue's name and address, if Artemis says that a message sent to the queue would reach
 // nothing. Otherwise the address is "". That includes every failure to ask, so that a user without the permission to
 // manage the broker can still send dead letters.

@@ -14,9 +14,6 @@ import (
 // If no form fits, the next try starts with all notes again, because an operator may have raised the limit by then.
 func (s *consumption) shortenLetter(ctx context.Context, m *heldMessage, makeCopy func(context.Context, *heldMessage) error, err error) error {
 	for isTooLarge(err) {
-		if m.letterForm == withAllNotes && m.view.sentToAt(&s.conn.detected) == "" { // the next form is the same letter
-			m.letterForm++
-		}
 		m.letterForm++
 		switch {
 		case m.letterForm > withoutNotes:

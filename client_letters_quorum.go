@@ -1,0 +1,166 @@
+package amqpjms
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/amqpjms/amqpjms/internal/transport"
+)
+
+// These annotations of a rewritten letter keep what RabbitMQ would act on.
+const (
+	annotationUserID = "x-opt-amqpjms-user-id" // it refuses another user's id
+	annotationCC     = "x-opt-amqpjms-cc"      // it would route the copy by these keys too
+)
+
+// A quorumKeeper serves a quorum queue, which deletes a message that has returned more often than a limit. A policy can
+// set that limit, and a client cannot see it. So the keeper rewrites each letter: it sends a copy to the end of the queue,
+// and then accepts the letter. After a whole round, the letters are in their old order.
+//
+// From RabbitMQ 4.3 on a release does not count, so the keeper holds the letters. A lost link still counts for all of them.
+// They are then the first in the queue, and the next walk rewrites every letter, which resets the counts.
+type quorumKeeper struct {
+	rabbitKeeper
+	id             string
+	countsReleases bool
+	rewrites       bool
+	mayBeOvertaken bool // a letter has had a high priority, so copies and new letters can come before the last old one
+}
+
+func (q *quorumKeeper) begin(ctx context.Context, _ *letterWalk) error {
+	q.link.ahead = 1 // a lost link costs each letter that has left the queue a delivery
+	q.id, q.countsReleases = NewID().String(), quorumCountsReleases(q.conn.amqp.Properties())
+	if !q.countsReleases || q.isAtEnd() {
+		return nil
+	}
+	q.rewrites = true
+	if err := q.checkRoom(ctx); err != nil {
+		return fmt.Errorf("reading a quorum queue means sending its letters to it again: %w", asCause(err))
+	}
+	return nil
+}
+
+// checkRoom returns an error if the queue is known to refuse copies. Finding that out with a letter would cost a delivery.
+func (q *quorumKeeper) checkRoom(ctx context.Context) error {
+	limit, err := ValueOf("x-max-length", q.declared.arguments["x-max-length"]).Long()
+	if err == nil && int64(q.declared.messages) > limit {
+		return errors.New("the queue is full: move its letters to a classic queue with a shovel")
+	}
+	return q.conn.attachOnly(ctx, q.queue)
+}
+
+// takeOwn holds a copy that has overtaken the last old letter. That costs the copy its first delivery, which any limit
+// above 0 allows.
+func (q *quorumKeeper) takeOwn(_ context.Context, d transport.Delivery, v View) (bool, error) {
+	q.mayBeOvertaken = q.mayBeOvertaken || v.Priority() > DefaultPriority
+	if textOf(v.Annotation(annotationWalk)) != q.id {
+		return false, nil
+	}
+	q.link.hold(d)
+	return true, nil
+}
+
+func (q *quorumKeeper) mustGoOn() bool { return q.rewrites }
+
+func (q *quorumKeeper) isAtEnd() bool { return q.missing() == nil && !q.mayBeOvertaken }
+
+func (q *quorumKeeper) keep(ctx context.Context, d transport.Delivery, v View) error {
+	returns := q.returnsOf(v)
+	var err error
+	switch {
+	case returns == 0 && !q.rewrites:
+	case d.Extent == transport.TooLarge:
+		err = errors.New("it is larger than ClientOptions.MaxMessageSize")
+	case v.raw.mayHideHeaders():
+		err = q.keepWithHeaders(ctx, v, returns)
+	default:
+		q.rewrites = true
+		err = q.sendCopy(ctx, v)
+		if err == nil {
+			return q.link.accept(d)
+		}
+	}
+	q.link.hold(d)
+	switch {
+	case err == nil:
+		return nil
+	case !q.countsReleases && ctx.Err() == nil: // the letter is safe unless the link is lost
+		q.rewrites = false
+		return nil
+	case errors.Is(err, ErrOutcomeUnknown), ctx.Err() != nil:
+		return err
+	}
+	return fmt.Errorf("stopped at letter %d, which cannot be put back as a copy: %w; each try counts toward the queue's delivery limit, "+
+		"so first move the letters to a classic queue with a shovel, or upgrade to RabbitMQ 4.3", q.seen, asCause(err))
+}
+
+// returnsOf returns the number that the queue compares with its limit. A letter that arrives for the first time can still
+// have the annotation of its source.
+func (q *quorumKeeper) returnsOf(v View) int64 {
+	if !q.countsReleases {
+		return int64(v.raw.Header.DeliveryCount.v)
+	}
+	if v.raw.Header.FirstAcquirer.v {
+		return 0
+	}
+	returns, _ := v.Annotation("x-delivery-count").Long()
+	return returns
+}
+
+// keepWithHeaders returns the error for a letter that a copy could harm, and that must therefore return to the queue. If
+// the queue's declared or default limit is about to delete it, a copy without those headers is better than no letter.
+func (q *quorumKeeper) keepWithHeaders(ctx context.Context, v View, returns int64) error {
+	const why = "it may have nested AMQP 0-9-1 headers, which a copy would lose"
+	limit, err := ValueOf("x-delivery-limit", q.declared.arguments["x-delivery-limit"]).Long()
+	if err != nil {
+		limit = defaultDeliveryLimit
+	}
+	if returns != limit || !q.countsReleases {
+		return errors.New(why)
+	}
+	return cmp.Or(q.sendCopy(ctx, v), errors.New(why+"; it has reached the delivery limit, so such a copy was made anyway"))
+}
+
+// sendCopy outlasts ctx for a moment, so that a canceled walk leaves neither a duplicate nor a returned letter.
+func (q *quorumKeeper) sendCopy(ctx context.Context, v View) error {
+	rewritten, err := v.raw.rewritten(q.id)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := outlast(q.conn.ctx, ctx, leaveLimit)
+	defer cancel()
+	return q.client.record(q.queue, q.conn.transfer(ctx, q.queue, rewritten))
+}
+
+// mayHideHeaders reports whether a message has the shape that RabbitMQ gives one from AMQP 0-9-1. That conversion omits
+// the headers that hold a table or an array, and nothing shows whether there were any (convert_to in mc_amqpl.erl).
+func (m *RawMessage) mayHideHeaders() bool {
+	for _, f := range []PropertiesField{FieldTo, FieldSubject, FieldAbsoluteExpiryTime, FieldGroupSequence, FieldReplyToGroupID} {
+		if value, _ := m.Property(f); value != nil {
+			return false
+		}
+	}
+	form, _, rest := m.firstSection()
+	return len(m.Properties) > 0 && len(m.ApplicationProperties) > 0 && form == formData && len(rest) == 0
+}
+
+// rewritten returns a letter's copy for its own queue. It is not made from a draft, whose rules would change or refuse a
+// letter's delay, properties and body. This peer has already stored those.
+func (m *RawMessage) rewritten(walk string) ([]byte, error) {
+	if len(m.Rest) == 0 { // as after an error of Parse
+		return nil, errors.New("it is malformed")
+	}
+	header := m.Header
+	header.FirstAcquirer, header.DeliveryCount = Opt[bool]{}, Opt[uint32]{}
+	c := Change{Header: Some(header), Annotations: []Entry{{annotationWalk, walk}, {Name: "x-delivery-count"}, {Name: "x-acquired-count"}}}
+	if user, _ := m.Property(FieldUserID); user != nil {
+		c.Fields = map[PropertiesField]any{FieldUserID: nil}
+		c.Annotations = append(c.Annotations, Entry{annotationUserID, user})
+	}
+	if cc := (View{raw: m}).Annotation("x-cc"); cc.Exists() {
+		c.Annotations = append(c.Annotations, Entry{Name: "x-cc"}, Entry{annotationCC, cc})
+	}
+	return c.AppendTo(nil, m)
+}

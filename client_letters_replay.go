@@ -1,0 +1,164 @@
+package amqpjms
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"strings"
+)
+
+// Replay sends dead letters to a queue again, and removes them from their dead-letter queue. It first lists that queue as
+// [Client.DeadLetters] does, and calls choose once for each letter. It then moves each letter to the queue that choose
+// has returned, and leaves those for which that is zero. Letters that arrive after the listing stay, so Replay ends even
+// if the service refuses them again. It returns how many letters it has moved, even with an error.
+//
+// If choose is nil, each letter with an Origin returns there. The exception is a safety copy from a quorum queue's last
+// delivery, whose Reason ends in "which may have succeeded". It stays, because a replay could repeat finished work.
+//
+// Replay moves nothing if choose returns a topic, the dead-letter queue itself, or a queue that is named like the topic of
+// a subscriber's letter. The same holds for the bare name of an Artemis queue that may belong to another address; write
+// ADDRESS::QUEUE. If a queue refuses a letter, that letter stays, the others move, and the error says so.
+//
+// A letter moves as by [Client.Resend], so it keeps its id, and loses its user-id on RabbitMQ and Broker-J, and any nested
+// AMQP 0-9-1 headers. It also loses its expiration, its DeadLetter properties, and the property "retries", in which the
+// manual's recipes count attempts. A letter is removed only after its new queue has accepted it. So a crash or a lost
+// connection loses none, but can leave a moved letter in both queues.
+func (c *Client) Replay(ctx context.Context, queue Destination, choose func(Letter) Destination) (replayed int, err error) {
+	if choose == nil {
+		choose = originUnlessDone
+	}
+	r := replay{client: c, seed: maphash.MakeSeed(), plan: map[uint64][]Destination{}, targets: map[Destination]bool{}}
+	listErr := c.DeadLetters(ctx, queue, func(l Letter) error { return r.add(l, choose(l), queue) })
+	if r.chosen == 0 || listErr != nil && !errors.Is(listErr, errUnlisted) {
+		return 0, listErr
+	}
+	if err := r.checkAddresses(ctx); err != nil {
+		return 0, err
+	}
+	w := letterWalk{client: c, queue: queue, replay: &r}
+	walkErr := w.run(ctx)
+	if r.moved == r.chosen && errors.Is(walkErr, errUnlisted) { // it has found all that it looked for
+		walkErr = nil
+	}
+	err = cmp.Or(walkErr, r.failure, r.refusal)
+	switch {
+	case r.moved == r.chosen:
+		return r.moved, cmp.Or(err, listErr)
+	case err == nil:
+		err = errors.New("the others are gone or out of reach: another consumer may have them, " +
+			"or the broker cannot pass over so many letters, so that earlier ones must be moved first")
+	}
+	return r.moved, fmt.Errorf("amqpjms: replayed %d of the %d chosen letters: %w", r.moved, r.chosen, asCause(err))
+}
+
+func originUnlessDone(l Letter) Destination {
+	if l.Reason == lastDeliveryReason {
+		return Destination{}
+	}
+	return l.Origin
+}
+
+// A replay holds the plan that a listing has made, and carries it out in a second walk. The plan has only a hash of each
+// letter, so it is small. A letter that fails again is not in the plan.
+type replay struct {
+	client  *Client
+	seed    maphash.Seed
+	plan    map[uint64][]Destination // one for each of the letters with that hash, in order
+	targets map[Destination]bool
+
+	listed, chosen, tried, moved int
+
+	refusal error // the first one, after which the other letters may fare better
+	failure error // it ends the replay
+}
+
+// add plans to move a letter, unless to is zero.
+func (r *replay) add(l Letter, to, dead Destination) error {
+	r.listed++
+	if to.IsZero() {
+		return nil
+	}
+	r.chosen++
+	key := l.hash(r.seed)
+	r.plan[key], r.targets[to] = append(r.plan[key], to), true
+	return l.checkTarget(to, dead)
+}
+
+// checkTarget returns an error if a replay to a destination would loop, or could miss the letter's consumer.
+func (l Letter) checkTarget(to, dead Destination) error {
+	peer := &l.from().peer
+	name := peer.plainName(to)
+	address, _, _ := strings.Cut(name, "::")
+	switch {
+	case to.Kind != Queue || name == "" || peer.kindOfPrefix(to.written()).IsTopic():
+		return invalid("replay to", to.brief(), "want a named queue, as a topic would deliver the letter to every subscriber")
+	case name == peer.plainName(dead):
+		return invalid("replay to", to.brief(), "the dead-letter queue itself")
+	case address == l.topic:
+		return invalid("replay to", to.brief(), "the letter is a subscriber's, and that is its topic's name")
+	case peer.routesByAddress() && !strings.Contains(to.written(), "::") &&
+		name == peer.plainName(Queue.Named(l.Source)) && l.ApplicationProperty(propertyDeadLetterSentTo).Exists():
+		return invalid("replay to", to.brief(), "the letter was sent to another address, so Artemis may drop it: use the name ADDRESS::QUEUE")
+	}
+	return nil
+}
+
+// checkAddresses returns an error if Artemis says that it would accept the letters for some queue, and drop them.
+func (r *replay) checkAddresses(ctx context.Context) error {
+	k, err := r.client.connection(ctx)
+	if err != nil || !k.detected.routesByAddress() || !k.isIdentified() {
+		return err
+	}
+	for to := range r.targets {
+		if name, address := k.findOtherAddress(to); address != "" {
+			return invalid("replay to", to.brief(), "the queue's address has another name, so Artemis would drop the letters: name it "+quote(address+"::"+name))
+		}
+	}
+	return nil
+}
+
+// hash identifies a letter across deliveries and rewrites. It omits what those can change.
+func (l Letter) hash(seed maphash.Seed) uint64 {
+	if len(l.raw.Rest) == 0 { // it is malformed
+		return hashBytes(seed, l.Encoded())
+	}
+	facts := fmt.Appendf(nil, "%q %q %d", l.Source, l.Reason, l.Time.UnixMilli())
+	for f := range PropertiesField(propertiesFields) {
+		if value, _ := l.raw.Property(f); f != FieldUserID {
+			facts = append(append(facts, byte(f)), value...)
+		}
+	}
+	return hashBytes(seed, facts, l.raw.ApplicationProperties, l.raw.Body)
+}
+
+func (r *replay) hasMore() bool { return r != nil && r.tried < r.chosen && r.failure == nil }
+
+// hasLookedEnough ends a walk that looks for letters that are gone, while new ones keep arriving. It allows for as many new
+// letters as old ones, because those with a higher priority come first.
+func (r *replay) hasLookedEnough(seen int) bool { return r != nil && seen > 2*r.listed }
+
+// move sends a letter's copy if the plan says so, and reports whether its new queue has it.
+func (r *replay) move(ctx context.Context, l Letter) bool {
+	key := l.hash(r.seed)
+	targets := r.plan[key]
+	if len(targets) == 0 || r.failure != nil {
+		return false
+	}
+	r.plan[key] = targets[1:]
+	r.tried++
+	err := r.client.Resend(ctx, targets[0], l.View, &ResendOptions{NoExpiration: true, Properties: []Entry{
+		{Name: propertyDeadLetterReason}, {Name: propertyDeadLetterSource}, {Name: propertyDeadLetterKind}, {Name: propertyDeadLetterTime},
+		{Name: propertyDeadLetterSentTo}, {Name: propertyClassicCause}, {Name: "retries"},
+	}})
+	switch {
+	case err == nil:
+		r.moved++
+	case errors.Is(err, ErrNotSent) && ctx.Err() == nil:
+		r.refusal = cmp.Or(r.refusal, err)
+	default:
+		r.failure = err
+	}
+	return err == nil
+}
