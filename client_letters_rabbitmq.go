@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-
-	"github.com/amqpjms/amqpjms/internal/transport"
 )
 
 // A rabbitKeeper serves RabbitMQ 4, which has no browser. It holds the letters of a classic queue, and hands a quorum queue
