@@ -73,7 +73,7 @@ func TestGroupsCommandWrongEngine(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			for _, wrong := range []string{"", "credit c1 1"} {
 				var out, errs bytes.Buffer
-				code := judgeGroups(streams{strings.NewReader(test.trace), &out, &errs}, []string{"-q"}, func(tr *replay.Trace) (replay.Verdict, error) {
+				code := judgeGroups(streams{strings.NewReader(test.trace), &out, &errs, false}, []string{"-q"}, func(tr *replay.Trace) (replay.Verdict, error) {
 					v, err := replay.Judge(tr)
 					require.Empty(t, v.Wrong)
 					v.Wrong = wrong
