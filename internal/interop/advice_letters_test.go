@@ -14,7 +14,6 @@ import (
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
-	"github.com/amqpjms/amqpjms/internal/recipes"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -227,9 +226,9 @@ func TestCopyKeepsTheQuorumDeliveryCount(t *testing.T) {
 		})
 	}
 	t.Run("replayed", func(t *testing.T) {
-		q, dead, parked := redelivered(t, "orders"), s.node(t, "dead"), s.node(t, "parked")
+		q, dead := redelivered(t, "orders"), s.node(t, "dead")
 		c.giveUpOnNext(t, q.consumer(), dead.destination, "order")
-		require.NoError(t, recipes.Replay(patiently(t), c.Client, dead.destination, parked.destination, q.destination.Name))
+		require.Equal(t, 1, must(c.Replay(patiently(t), dead.destination, nil)))
 		assert.Equal(t, "order mode 2 count 3", s.takeWithCount091(t, q))
 	})
 }
