@@ -41,50 +41,66 @@ func newLetterLink(k *connection, from Consumer, link *transport.Link) *letterLi
 // next returns the next message. It returns errRanDry after two empty answers to a drain, as an emptyWatch does. It
 // requests messages only when it has none, so with l.ahead of 1, no letter leaves the queue before the walk asks for it.
 func (l *letterLink) next(ctx context.Context, expectsMore bool) (transport.Delivery, error) {
-	pause := pauseBetweenDrains
+	watch := dryWatch{pause: pauseBetweenDrains, lastSign: time.Now()}
 	if expectsMore {
-		pause = pauseForMissing
+		watch.pause = pauseForMissing
 	}
-	var firstEmpty time.Time
-	for lastSign := time.Now(); ctx.Err() == nil; {
+	for ctx.Err() == nil {
 		l.request()
 		waiting, cancel := context.WithTimeout(ctx, idleBeforeDrain)
 		d, err := l.transport.Receive(waiting)
 		cancel()
 		if err == nil {
 			l.taken++
-			l.largest, l.followsEmpty = max(l.largest, len(d.Encoded)), !firstEmpty.IsZero()
+			l.largest, l.followsEmpty = max(l.largest, len(d.Encoded)), !watch.firstEmpty.IsZero()
 			return d, nil
 		}
-		if err != context.DeadlineExceeded && ctx.Err() == nil {
-			return d, err
+		if err == context.DeadlineExceeded {
+			err = l.drain(&watch)
 		}
-
-		answered, empty := l.transport.Drained()
-		switch arriving, _ := l.transport.Arriving(l.taken); {
-		case arriving:
-			lastSign = time.Now()
-		case !l.draining:
-			l.draining = l.transport.Drain(l.taken, false)
-		case !answered && time.Since(lastSign) >= drainAnswerTimeout:
-			return d, fmt.Errorf("the broker did not say within %v whether it has more letters", drainAnswerTimeout)
-		case !answered:
-		case !empty:
-			l.draining = false
-		case firstEmpty.IsZero():
-			l.draining, lastSign, firstEmpty = false, time.Now(), time.Now()
-		case time.Since(firstEmpty) < pause:
-			l.draining, lastSign = false, time.Now()
-		default:
-			return d, errRanDry
+		if err != nil {
+			return d, err
 		}
 	}
 	return transport.Delivery{}, ctx.Err()
 }
 
+// A dryWatch is the state of one wait for a message.
+type dryWatch struct {
+	pause      time.Duration // between the two drains
+	lastSign   time.Time     // when a drain was sent, or a message was arriving
+	firstEmpty time.Time     // of the first empty answer, or zero
+	isFinal    bool          // the second drain is under way; it leaves the link without credit
+}
+
+// drain sends a drain if one is due, or reads its answer.
+func (l *letterLink) drain(w *dryWatch) error {
+	answered, empty := l.transport.Drained()
+	switch arriving, _ := l.transport.Arriving(l.taken); {
+	case arriving:
+		w.lastSign = time.Now()
+	case !l.draining && time.Since(w.firstEmpty) >= w.pause:
+		w.isFinal, w.lastSign = !w.firstEmpty.IsZero(), time.Now()
+		l.draining = l.transport.Drain(l.taken, w.isFinal)
+	case !l.draining:
+	case !answered && time.Since(w.lastSign) >= drainAnswerTimeout:
+		return fmt.Errorf("the broker did not say within %v whether it has more letters", drainAnswerTimeout)
+	case empty && w.isFinal:
+		return errRanDry
+	case empty:
+		l.draining, w.firstEmpty = false, time.Now()
+	case answered:
+		l.draining = false
+	}
+	return nil
+}
+
 // request issues credit once the last is used up. Topping it up earlier would make Classic miscount it.
 func (l *letterLink) request() {
 	if l.transport.Granted() > l.taken {
+		return
+	}
+	if _, empty := l.transport.Drained(); l.draining && empty { // the final drain has taken the credit
 		return
 	}
 	l.draining = false // a drain gets no answer if messages use up its credit
@@ -117,7 +133,7 @@ func (l *letterLink) releaseAll() {
 	ctx, cancel := context.WithTimeout(l.conn.ctx, leaveLimit)
 	defer cancel()
 	if l.transport.Granted() > l.taken { // or the released messages would come back
-		_ = l.transport.WithdrawCredit(ctx)
+		drainWithin(ctx, drainLimit, l.transport.WithdrawCredit)
 	}
 	for d, ok := l.transport.Poll(); ok; d, ok = l.transport.Poll() {
 		l.hold(d)

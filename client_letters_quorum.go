@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/amqpjms/amqpjms/internal/transport"
 )
@@ -20,7 +21,7 @@ const (
 // and then accepts the letter. After a whole round, the letters are in their old order.
 //
 // From RabbitMQ 4.3 on a release does not count, so the keeper holds the letters. A lost link still counts for all of them.
-// They are then the first in the queue, and the next walk rewrites every letter, which resets the counts.
+// So from the first letter that has a count, the keeper rewrites them, which resets their counts.
 type quorumKeeper struct {
 	rabbitKeeper
 	id             string
@@ -62,38 +63,52 @@ func (q *quorumKeeper) takeOwn(_ context.Context, d transport.Delivery, v View) 
 	return true, nil
 }
 
-func (q *quorumKeeper) mustGoOn() bool { return q.rewrites }
+// mustGoOn is true, because both a copy and a released letter go behind letters that the walk has yet to see.
+func (q *quorumKeeper) mustGoOn() bool { return true }
 
 func (q *quorumKeeper) isAtEnd() bool { return q.missing() == nil && !q.mayBeOvertaken }
 
 func (q *quorumKeeper) keep(ctx context.Context, d transport.Delivery, v View) error {
 	returns := q.returnsOf(v)
-	var err error
-	switch {
-	case returns == 0 && !q.rewrites:
-	case d.Extent == transport.TooLarge:
-		err = errors.New("it is larger than ClientOptions.MaxMessageSize")
-	case v.raw.mayHideHeaders():
-		err = q.keepWithHeaders(ctx, v, returns)
-	default:
-		q.rewrites = true
-		err = q.sendCopy(ctx, v)
-		if err == nil {
-			return q.link.accept(d)
-		}
+	if returns == 0 && !q.rewrites {
+		return q.holdingKeeper.keep(ctx, d, v)
 	}
+	err := checkRewrite(d, v)
+	if err == nil {
+		err = q.sendCopy(ctx, v)
+	}
+	q.rewrites = q.countsReleases || err == nil
+	if err == nil {
+		return q.link.accept(d)
+	}
+
 	q.link.hold(d)
+	advice := "each try counts toward the queue's delivery limit"
 	switch {
-	case err == nil:
-		return nil
-	case !q.countsReleases && ctx.Err() == nil: // the letter is safe unless the link is lost
-		q.rewrites = false
-		return nil
 	case errors.Is(err, ErrOutcomeUnknown), ctx.Err() != nil:
 		return err
+	case !q.countsReleases && returns <= q.limit()/2: // only more lost links could delete it
+		return nil
+	case !q.countsReleases:
+		advice = "lost links have brought it near the queue's delivery limit"
+	case err == errHiddenHeaders && (returns == 1 || returns == q.limit()):
+		// This release can delete the letter. The first case is for a lower limit in a policy.
+		err = cmp.Or(q.sendCopy(ctx, v), fmt.Errorf("%w; such a copy was added anyway, in case this try has deleted the letter", err))
 	}
-	return fmt.Errorf("stopped at letter %d, which cannot be put back as a copy: %w; each try counts toward the queue's delivery limit, "+
-		"so first move the letters to a classic queue with a shovel, or upgrade to RabbitMQ 4.3", q.seen, asCause(err))
+	return fmt.Errorf("stopped at letter %d, which cannot be replaced by a copy: %w; %s, "+
+		"so do not try again: move the letters to a classic queue with a shovel", q.seen, asCause(err), advice)
+}
+
+// limit returns the delivery limit, unless a policy has changed it.
+func (q *quorumKeeper) limit() int64 {
+	limit, err := ValueOf("x-delivery-limit", q.declared.arguments["x-delivery-limit"]).Long()
+	switch {
+	case err != nil:
+		return defaultDeliveryLimit
+	case limit < 0:
+		return math.MaxInt64
+	}
+	return limit
 }
 
 // returnsOf returns the number that the queue compares with its limit. A letter that arrives for the first time can still
@@ -109,18 +124,19 @@ func (q *quorumKeeper) returnsOf(v View) int64 {
 	return returns
 }
 
-// keepWithHeaders returns the error for a letter that a copy could harm, and that must therefore return to the queue. If
-// the queue's declared or default limit is about to delete it, a copy without those headers is better than no letter.
-func (q *quorumKeeper) keepWithHeaders(ctx context.Context, v View, returns int64) error {
-	const why = "it may have nested AMQP 0-9-1 headers, which a copy would lose"
-	limit, err := ValueOf("x-delivery-limit", q.declared.arguments["x-delivery-limit"]).Long()
-	if err != nil {
-		limit = defaultDeliveryLimit
+const errHiddenHeaders = reason("it may have nested AMQP 0-9-1 headers, which a copy would lose")
+
+// checkRewrite returns an error if a letter's copy could lack a part of it.
+func checkRewrite(d transport.Delivery, v View) error {
+	switch {
+	case d.Extent == transport.TooLarge:
+		return errors.New("it is larger than ClientOptions.MaxMessageSize")
+	case len(v.raw.Rest) == 0: // as after an error of Parse
+		return errors.New("it is malformed")
+	case v.raw.mayHideHeaders() && !v.Annotation(annotationWalk).Exists():
+		return errHiddenHeaders
 	}
-	if returns != limit || !q.countsReleases {
-		return errors.New(why)
-	}
-	return cmp.Or(q.sendCopy(ctx, v), errors.New(why+"; it has reached the delivery limit, so such a copy was made anyway"))
+	return nil
 }
 
 // sendCopy outlasts ctx for a moment, so that a canceled walk leaves neither a duplicate nor a returned letter.
@@ -143,15 +159,12 @@ func (m *RawMessage) mayHideHeaders() bool {
 		}
 	}
 	form, _, rest := m.firstSection()
-	return len(m.Properties) > 0 && len(m.ApplicationProperties) > 0 && form == formData && len(rest) == 0
+	return len(m.Properties) > 0 && form == formData && len(rest) == 0
 }
 
 // rewritten returns a letter's copy for its own queue. It is not made from a draft, whose rules would change or refuse a
 // letter's delay, properties and body. This peer has already stored those.
 func (m *RawMessage) rewritten(walk string) ([]byte, error) {
-	if len(m.Rest) == 0 { // as after an error of Parse
-		return nil, errors.New("it is malformed")
-	}
 	header := m.Header
 	header.FirstAcquirer, header.DeliveryCount = Opt[bool]{}, Opt[uint32]{}
 	c := Change{Header: Some(header), Annotations: []Entry{{annotationWalk, walk}, {Name: "x-delivery-count"}, {Name: "x-acquired-count"}}}

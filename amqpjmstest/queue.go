@@ -27,30 +27,44 @@ type queue struct {
 // queue returns the queue with a name, which it makes on demand.
 func (b *Broker) queue(name string) *queue {
 	if b.queues[name] == nil {
-		b.queues[name] = b.newQueue()
+		b.queues[name] = b.newQueue(origin{name, name, anycast})
 	}
 	return b.queues[name]
 }
 
-func (b *Broker) newQueue() *queue {
-	return b.newQueueWith(refqueue.Options{DeliveryLimit: b.deliveryLimit})
+func (b *Broker) newQueue(from origin) *queue {
+	return b.newQueueWith(from, refqueue.Options{DeliveryLimit: b.deliveryLimit})
 }
 
 func (b *Broker) newDeadLetterQueue() *queue {
-	return b.newQueueWith(refqueue.Options{KeepsExpired: true})
+	return b.newQueueWith(origin{deadLetters, deadLetters, anycast}, refqueue.Options{KeepsExpired: true})
 }
 
-func (b *Broker) newQueueWith(o refqueue.Options) *queue {
+func (b *Broker) newQueueWith(from origin, o refqueue.Options) *queue {
 	o.Groups.Header, o.Priorities = amqpjms.GroupIDHeader, true
-	o.DeadLetter = func(encoded []byte) { b.queues[deadLetters].add(undelivered(encoded)) }
+	o.DeadLetter = func(encoded []byte) { b.queues[deadLetters].add(from.letter(encoded)) }
 	return &queue{Queue: refqueue.New(o), broker: b}
 }
 
-// undelivered returns a message with its delivery count set back, as Artemis does for a dead letter.
-func undelivered(encoded []byte) []byte {
+// An origin is what Artemis notes about a queue in that queue's dead letters.
+type origin struct {
+	address, queue string
+	routing        int8
+}
+
+const multicast, anycast = 0, 1
+
+// letter returns a message with its origin, and with its delivery count set back, as Artemis does for a dead letter.
+func (o origin) letter(encoded []byte) []byte {
 	m := parse(encoded)
 	m.Header.DeliveryCount = amqpjms.Opt[uint32]{}
-	return append(m.Header.AppendTo(nil), m.Rest...)
+	letter, err := amqpjms.Change{Header: amqpjms.Some(m.Header), Annotations: []amqpjms.Entry{
+		{Name: "x-opt-ORIG-ADDRESS", Value: o.address}, {Name: "x-opt-ORIG-QUEUE", Value: o.queue}, {Name: "x-opt-ORIG-ROUTING-TYPE", Value: o.routing},
+	}}.AppendTo(nil, m)
+	if err != nil { // its annotations are malformed
+		return append(m.Header.AppendTo(nil), m.Rest...)
+	}
+	return letter
 }
 
 // add adds a message that [sender.read] has passed.

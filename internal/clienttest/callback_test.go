@@ -133,6 +133,16 @@ func callbacks() map[string]callback {
 		}
 		return rigURL
 	})
+	rows["DeadLetters"] = callback{reachesCaller: true, use: func(g *rig, mistake func()) error {
+		return g.dialed(rigURL).DeadLetters(g.within(time.Hour), amqpjms.Queue.Named("q"), func(amqpjms.Letter) error { mistake(); return nil })
+	}}
+	rows["Replay"] = callback{reachesCaller: true, use: func(g *rig, mistake func()) error {
+		_, err := g.dialed(rigURL).Replay(g.within(time.Hour), amqpjms.Queue.Named("q"), func(amqpjms.Letter) amqpjms.Destination {
+			mistake()
+			return amqpjms.Queue.Named("out")
+		})
+		return err
+	}}
 	whileConnecting(rows, "Follow for a backup", func(g *rig, mistake func()) string {
 		g.broker.Greet = greetAll(namingBackup())
 		g.options.Follow = func(string) bool { mistake(); return false }

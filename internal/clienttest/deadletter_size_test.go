@@ -55,9 +55,9 @@ func TestDeadLetterDropsNotesToFit(t *testing.T) {
 			room int
 			want map[string]any
 		}{
-			"both notes": {800, map[string]any{"DeadLetterReason": longReason, "DeadLetterSource": longSource}},
-			"the source": {400, map[string]any{"DeadLetterSource": longSource}},
-			"no note":    {150, nil},
+			"the reason": {650, map[string]any{"DeadLetterReason": longReason, "DeadLetterSource": longSource, "DeadLetterSourceKind": "queue"}},
+			"the source": {400, map[string]any{"DeadLetterSource": longSource, "DeadLetterSourceKind": "queue"}},
+			"no note":    {250, nil},
 		} {
 			t.Run(broker+", room for "+name, func(t *testing.T) {
 				withRigs(t, everyConsume(), func(t *testing.T, g *rig, consume consumeFunc) {
@@ -65,7 +65,9 @@ func TestDeadLetterDropsNotesToFit(t *testing.T) {
 					g.dial()
 					from, dead := fromQueue(longSource), amqpjms.Queue.Named("dead")
 					source, target := must(g.Peer().Address(from.Destination)), must(g.Peer().Address(dead))
-					g.broker.Publish(source, must(amqp.NewMessage(make([]byte, limit-r.room)).MarshalBinary()))
+					m := amqp.NewMessage(make([]byte, limit-r.room))
+					m.Properties = &amqp.MessageProperties{To: &source} // without which a letter on Artemis has no kind
+					g.store(source, m)
 					require.NoError(t, <-consume(g, from, amqpjms.ConsumeOptions{DeadLetter: dead, Limit: 1}, failWithLongReason))
 
 					letters := g.stored(target)
@@ -110,7 +112,7 @@ func TestDeadLetterHasItsNotesOnceTheLimitIsRaised(t *testing.T) {
 		require.Contains(t, g.logs.String(), "AMQ149005")
 		limit.Store(1000)
 		require.NoError(t, <-done)
-		require.Equal(t, map[string]any{"DeadLetterReason": "EOF", "DeadLetterSource": "q"}, g.stored("dead")[0].ApplicationProperties)
+		require.Equal(t, map[string]any{"DeadLetterReason": "EOF", "DeadLetterSource": "q"}, g.withoutTime(g.stored("dead")[0]))
 	})
 }
 

@@ -100,7 +100,7 @@ func TestClientDeadLetterOmitsDestinationThatClassicWouldBreak(t *testing.T) {
 		g.broker.Publish("queue://q.>", must((&amqp.Message{Value: "x", Properties: &amqp.MessageProperties{To: &to}}).MarshalBinary()))
 		o := &amqpjms.ConsumeOptions{Limit: 1, Attempts: 1, DeadLetter: amqpjms.Queue.Named("dead")}
 		require.NoError(t, <-g.consume(fromQueue("q.>"), o, failFor("x", io.EOF)))
-		require.Equal(t, map[string]any{"DeadLetterReason": "EOF", "DeadLetterSource": "q.>"}, g.stored("queue://dead")[0].ApplicationProperties)
+		require.Equal(t, map[string]any{"DeadLetterReason": "EOF", "DeadLetterSource": "q.>", "DeadLetterSourceKind": "queue"}, g.withoutTime(g.stored("queue://dead")[0]))
 	})
 }
 
