@@ -25,6 +25,9 @@ import (
 // AMQP 0-9-1 headers. It also loses its expiration, its DeadLetter properties, and the property "retries", in which the
 // manual's recipes count attempts. A letter is removed only after its new queue has accepted it. So a crash or a lost
 // connection loses none, but can leave a moved letter in both queues.
+//
+// Replay holds the letters that stay until it has passed the last chosen one. On Artemis, a lost connection counts toward
+// their delivery limit, so Replay returns an error instead of holding a letter for which that has happened 8 times.
 func (c *Client) Replay(ctx context.Context, queue Destination, choose func(Letter) Destination) (replayed int, err error) {
 	if choose == nil {
 		choose = originUnlessDone
@@ -43,6 +46,9 @@ func (c *Client) Replay(ctx context.Context, queue Destination, choose func(Lett
 		walkErr = nil
 	}
 	err = cmp.Or(walkErr, r.failure, r.refusal)
+	if errors.Is(r.failure, ErrOutcomeUnknown) { // it says that a letter may be in both queues
+		err = r.failure
+	}
 	switch {
 	case r.moved == r.chosen:
 		return r.moved, cmp.Or(err, listErr)

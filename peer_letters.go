@@ -26,6 +26,10 @@ func (p *Peer) consumesOnlyQueues() bool { return p.Product == productRabbitMQ }
 // browser only one page, and shows a consumer that settles nothing only what fits in its memory.
 func (p *Peer) runsDrySilently() bool { return p.Product == productActiveMQ }
 
+// limitsDeliveries reports whether the peer has browsers, and by default limits how often a consumer may fail to settle a
+// message, even in a dead-letter queue.
+func (p *Peer) limitsDeliveries() bool { return p.Product == productArtemis }
+
 // describesQueues reports whether the peer has a management node that gives a queue's type and length.
 func (p *Peer) describesQueues() bool { return p.Product == productRabbitMQ }
 

@@ -191,6 +191,7 @@ func TestListingFailsIfItIsCutShort(t *testing.T) {
 		visits := 0
 		err := g.DeadLetters(ctx, deadQueue(), func(amqpjms.Letter) error { visits++; return row.interrupt(g, cancel) })
 		require.Error(t, err)
+		require.Equal(t, ctx.Err() != nil, errors.Is(err, context.Canceled), "%v", err)
 		if row.want != nil {
 			require.ErrorIs(t, err, row.want)
 			require.Equal(t, 1, visits)
@@ -378,5 +379,22 @@ func TestTwoReplaysMoveEachLetterOnce(t *testing.T) {
 		n, _ := g.replay(nil)
 		require.Equal(t, 40, n+<-other)
 		require.ElementsMatch(t, texts, strings.Fields(g.storedTexts("q")))
+	})
+}
+
+func TestReplayDoesNotWearOutLettersOnArtemis(t *testing.T) {
+	withRigs(t, map[string]uint32{"some cuts": 7, "too many cuts": 8}, func(t *testing.T, g *rig, cuts uint32) {
+		g.dial()
+		worn := letterFrom("news", "topic", "worn")
+		worn.Header = &amqp.MessageHeader{DeliveryCount: cuts}
+		g.store("dead", worn, letterFrom("q", "queue", "a"))
+		require.Equal(t, "worn a", must(g.listTexts()))
+		_, err := g.replay(nil)
+		if cuts == 7 {
+			require.NoError(t, err)
+			return
+		}
+		require.ErrorContains(t, err, "near the broker's delivery limit")
+		require.Equal(t, 2, must(g.replay(allTo(amqpjms.Queue.Named("other")))))
 	})
 }
