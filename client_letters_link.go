@@ -130,13 +130,11 @@ func (l *letterLink) releaseAll() {
 	if l.from.Browse {
 		return
 	}
-	ctx, cancel := context.WithTimeout(l.conn.ctx, leaveLimit)
-	defer cancel()
 	if l.transport.Granted() > l.taken { // or the released messages would come back
-		drainWithin(ctx, drainLimit, l.transport.WithdrawCredit)
+		drainWithin(l.conn.ctx, drainLimit, l.transport.WithdrawCredit)
 	}
 	for d, ok := l.transport.Poll(); ok; d, ok = l.transport.Poll() {
 		l.hold(d)
 	}
-	_ = l.transport.Settle(ctx, Released.state(), l.held...)
+	l.transport.ReleaseAll(l.held)
 }

@@ -185,3 +185,15 @@ func TestListingOnRabbitMQNoticesMissingLetters(t *testing.T) {
 		require.ErrorContains(t, err, "found only 2 of its 3 letters")
 	})
 }
+
+// With a frame for each letter, RabbitMQ can take minutes to requeue 10,000.
+func TestListingReleasesLettersInOneFrame(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.serveLetters("4.2.0", "classic", 3)
+		g.dial()
+		g.storeLetters(rabbitDead, "a", "b", "c")
+		require.Len(t, must(g.list()), 3)
+		require.Equal(t, 1, g.frames("disposition", string(amqptest.Released()[:3])))
+		require.Equal(t, "a b c", g.storedTexts(rabbitDead))
+	})
+}
