@@ -159,7 +159,7 @@ func (m *RawMessage) mayHideHeaders() bool {
 		}
 	}
 	form, _, rest := m.firstSection()
-	return len(m.Properties) > 0 && form == formData && len(rest) == 0
+	return form == formData && len(rest) == 0
 }
 
 // rewritten returns a letter's copy for its own queue. It is not made from a draft, whose rules would change or refuse a
