@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"sync/atomic"
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/throttle"
@@ -19,7 +20,7 @@ import (
 // then sent unchecked instead, because a stop would lose it.
 func (s *consumption) checkDeadLetterQueue(ctx context.Context) error {
 	k := s.conn
-	if !k.detected.routesByAddress() || !k.isIdentified() || k.managementIsSilent.Load() {
+	if !k.detected.routesByAddress() || !k.isIdentified() || k.management.isSilent() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, k.briefLimit())
@@ -63,7 +64,7 @@ func (k *connection) findOtherAddress(queue Destination) (name, address string) 
 	defer cancel()
 	defer func() {
 		if ctx.Err() != nil { // as if the broker has another management address
-			k.managementIsSilent.Store(true)
+			k.management.timedOut.Store(true)
 		}
 	}()
 	if k.attachOnly(ctx, artemisManagement()) != nil {
@@ -104,6 +105,12 @@ func (k *connection) attachOnly(ctx context.Context, to Destination) error {
 // artemisManagement returns the default address of Artemis's management service. As a topic, it makes a broker with
 // another management address drop the request, instead of creating a queue for it.
 func artemisManagement() Destination { return Destination{Kind: Topic, Address: "activemq.management"} }
+
+// A managementHistory says how Artemis's management service has behaved on a connection.
+type managementHistory struct{ answered, timedOut atomic.Bool }
+
+// isSilent reports whether it is useless to ask. A service that has ever answered was only slow.
+func (h *managementHistory) isSilent() bool { return h.timedOut.Load() && !h.answered.Load() }
 
 // A management reads attributes from Artemis's management service, one at a time.
 type management struct {
@@ -146,6 +153,7 @@ func readAttribute[T string | []string](ctx context.Context, m *management, reso
 	if err != nil {
 		return none, err
 	}
+	m.conn.management.answered.Store(true)
 	reply, err := m.conn.view(m.from, d)
 	if err := cmp.Or(err, link.Settle(ctx, Accepted.state(), &d)); err != nil {
 		return none, err

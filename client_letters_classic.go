@@ -20,8 +20,9 @@ func exclusiveOnClassic(queue string) Destination {
 // queue, and is complete only if it gets that marker back.
 type classicKeeper struct {
 	holdingKeeper
-	marker  ID    // until it has come back
-	sendErr error // of the marker
+	marker  ID       // until it has come back
+	sendErr error    // of the marker
+	before  Opt[int] // how many letters came before it
 }
 
 func (c *classicKeeper) begin(ctx context.Context, w *letterWalk) error {
@@ -45,13 +46,16 @@ func (c *classicKeeper) takeOwn(_ context.Context, d transport.Delivery, v View)
 		return false, nil
 	}
 	if id, _ := v.MessageID(); id == c.marker {
-		c.marker = ID{}
+		c.marker, c.before = ID{}, Some(c.seen)
 	}
 	return true, c.link.accept(d)
 }
 
 // mustGoOn is true, because Classic puts returned messages behind those that it has already read from its store.
 func (c *classicKeeper) mustGoOn() bool { return true }
+
+// isAtEnd ends a listing that has got its marker back, but would never find the queue empty.
+func (c *classicKeeper) isAtEnd() bool { return c.before.ok && c.hasSeenTwice(c.before.v) }
 
 func (c *classicKeeper) missing() error {
 	switch {

@@ -66,7 +66,9 @@ func (q *quorumKeeper) takeOwn(_ context.Context, d transport.Delivery, v View) 
 // mustGoOn is true, because both a copy and a released letter go behind letters that the walk has yet to see.
 func (q *quorumKeeper) mustGoOn() bool { return true }
 
-func (q *quorumKeeper) isAtEnd() bool { return q.missing() == nil && !q.mayBeOvertaken }
+func (q *quorumKeeper) isAtEnd() bool {
+	return q.missing() == nil && (!q.mayBeOvertaken || q.isOutrun())
+}
 
 func (q *quorumKeeper) keep(ctx context.Context, d transport.Delivery, v View) error {
 	returns := q.returnsOf(v)

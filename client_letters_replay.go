@@ -80,15 +80,16 @@ type replay struct {
 	failure error // it ends the replay
 }
 
-// add plans to move a letter, unless to is zero.
+// add plans to move a letter, or to leave it if to is zero. Otherwise it could take the place of a chosen one with its hash.
 func (r *replay) add(l Letter, to, dead Destination) error {
 	r.listed++
+	key := l.hash(r.seed)
+	r.plan[key] = append(r.plan[key], to)
 	if to.IsZero() {
 		return nil
 	}
 	r.chosen++
-	key := l.hash(r.seed)
-	r.plan[key], r.targets[to] = append(r.plan[key], to), true
+	r.targets[to] = true
 	return l.checkTarget(to, dead)
 }
 
@@ -100,7 +101,9 @@ func (l Letter) checkTarget(to, dead Destination) error {
 	switch {
 	case to.Kind != Queue || name == "" || peer.kindOfPrefix(to.written()).IsTopic():
 		return invalid("replay to", to.brief(), "want a named queue, as a topic would deliver the letter to every subscriber")
-	case name == peer.plainName(dead):
+	case !peer.namesOneQueue(name):
+		return invalid("replay to", to.brief(), "want the name of one queue")
+	case peer.withoutAddress(name) == peer.withoutAddress(peer.plainName(dead)):
 		return invalid("replay to", to.brief(), "the dead-letter queue itself")
 	case address == l.topic:
 		return invalid("replay to", to.brief(), "the letter is a subscriber's, and that is its topic's name")
@@ -153,6 +156,9 @@ func (r *replay) move(ctx context.Context, l Letter) bool {
 		return false
 	}
 	r.plan[key] = targets[1:]
+	if targets[0].IsZero() {
+		return false
+	}
 	r.tried++
 	err := r.client.Resend(ctx, targets[0], l.View, &ResendOptions{NoExpiration: true, Properties: []Entry{
 		{Name: propertyDeadLetterReason}, {Name: propertyDeadLetterSource}, {Name: propertyDeadLetterKind}, {Name: propertyDeadLetterTime},

@@ -15,7 +15,8 @@ import (
 )
 
 // A struct that embeds an Opt inherits its methods. An Opt has none for gob, which refuses it with an error, because
-// gob would then silently drop that struct's own fields.
+// gob would then silently drop that struct's own fields. Nor has it MarshalText, which JSON would use for a struct that
+// shadows the JSON methods, and which slog would prefer to a String method that hides a secret.
 
 // Value implements [driver.Valuer], so that an Opt can be an argument of a database query. An unset Opt is NULL.
 func (o Opt[T]) Value() (driver.Value, error) {
@@ -58,23 +59,30 @@ func (o *Opt[T]) Set(text string) error {
 	return nil
 }
 
-// UnmarshalText reads the text form used by [Opt.Set].
-func (o *Opt[T]) UnmarshalText(text []byte) error { return o.Set(string(text)) }
+// MarshalXML writes an element with the text form used by [Opt.Set], or returns an error if that would lose a part of
+// the value.
+func (o Opt[T]) MarshalXML(to *xml.Encoder, start xml.StartElement) error {
+	a, err := o.MarshalXMLAttr(start.Name)
+	if err != nil {
+		return err
+	}
+	return to.EncodeElement(a.Value, start)
+}
 
-// MarshalText returns the text form used by [Opt.Set], or an error if that would lose a part of the value.
-func (o Opt[T]) MarshalText() ([]byte, error) {
+// MarshalXMLAttr is like [Opt.MarshalXML] for an attribute.
+func (o Opt[T]) MarshalXMLAttr(name xml.Name) (xml.Attr, error) {
 	if !o.ok {
-		return []byte{}, nil
+		return xml.Attr{Name: name}, nil
 	}
 	text, err := textOfOptional(o.v)
-	if err != nil {
-		return nil, err
-	}
 	if onlyQuotes(text) {
 		text += `""`
 	}
-	return []byte(text), nil
+	return xml.Attr{Name: name, Value: text}, err
 }
+
+// UnmarshalXMLAttr reads an attribute with the text form used by [Opt.Set].
+func (o *Opt[T]) UnmarshalXMLAttr(a xml.Attr) error { return o.Set(a.Value) }
 
 // UnmarshalXML reads an element with the text form used by [Opt.Set]. An element inside it is an error, as it may be
 // a field of a struct that embeds the Opt, and would be lost.

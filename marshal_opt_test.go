@@ -3,6 +3,7 @@ package amqpjms
 import (
 	"database/sql/driver"
 	"encoding/gob"
+	"encoding/json"
 	"encoding/xml"
 	"flag"
 	"io"
@@ -125,7 +126,10 @@ func TestOptInXML(t *testing.T) {
 	testOptXML(t, 0, time.Second)
 	testOptXML(t, ID{}, ulongID(7))
 	testOptXML(t, Header{}, Header{Mode: Persistent, TTL: Some[uint32](0)})
-	assert.Error(t, errorOnly(Some(struct{ hidden int }{1}).MarshalText()))
+	assert.Error(t, errorOnly(xml.Marshal(struct {
+		XMLName xml.Name `xml:"h"`
+		Element Opt[struct{ hidden int }]
+	}{Element: Some(struct{ hidden int }{1})})))
 
 	var p Producer
 	require.NoError(t, xml.Unmarshal([]byte(`<p><Priority xmlns="a"> 9 </Priority><WireTTL/></p>`), &p))
@@ -135,11 +139,13 @@ func TestOptInXML(t *testing.T) {
 	}
 }
 
-func TestOptAsTextFlag(t *testing.T) {
-	var priority Opt[uint8]
-	flags := flag.NewFlagSet("", flag.ContinueOnError)
-	flags.TextVar(&priority, "priority", Some[uint8](4), "")
-	assert.Equal(t, "4", flags.Lookup("priority").DefValue)
-	require.NoError(t, flags.Parse([]string{"-priority", "0"}))
-	assert.Equal(t, Some[uint8](0), priority)
+func TestEmbeddedOptKeepsShadowedJSON(t *testing.T) {
+	type shadowing struct {
+		Opt[int]
+		Own                        string
+		MarshalJSON, UnmarshalJSON struct{} `json:"-"`
+	}
+	var loaded shadowing
+	require.NoError(t, json.Unmarshal([]byte(`{"Own":"x"}`), &loaded))
+	assert.Equal(t, "x", loaded.Own)
 }

@@ -38,3 +38,11 @@ func (p *Peer) describesQueues() bool { return p.Product == productRabbitMQ }
 func quorumCountsReleases(properties map[string]any) bool {
 	return !announcedVersion(properties).atLeast(4, 3)
 }
+
+// withoutAddress returns the name that identifies a queue. On Artemis, that is the second part of ADDRESS::QUEUE.
+func (p *Peer) withoutAddress(name string) string {
+	if _, queue, isQualified := strings.Cut(name, "::"); isQualified && p.routesByAddress() {
+		return queue
+	}
+	return name
+}

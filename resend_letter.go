@@ -11,8 +11,8 @@ type Letter struct {
 	View
 
 	// Origin is the queue that the message came from. It is zero unless that is known to be one queue, which a replay would
-	// reach. So it is zero for a subscriber's letter, for a letter that wraps an unreadable message, and if the letter does not
-	// note the kind of its source, except on RabbitMQ. On Artemis it is also zero if the consumer's queue may belong to
+	// reach. So it is zero for a subscriber's letter, and for one that does not note the kind of its source, as if it wraps
+	// an unreadable message. On RabbitMQ, a letter that notes neither the kind nor the time is a queue's. On Artemis it is also zero if the consumer's queue may belong to
 	// another address, because the message was sent to another name or does not say where it was sent.
 	Origin Destination
 

@@ -27,6 +27,10 @@ type finishes struct {
 	count         uint64
 	at            time.Time // of the last
 	latestArrival uint64    // the highest heldMessage.arrival
+
+	// These span the hand-backs since the last finish, back to a gap of stallLimit. With a long backlog, or many replicas,
+	// no single message may come here twice.
+	firstBack, lastBack time.Time
 }
 
 // A failureRecord is the history of a message that has failed and is not finished.
@@ -106,11 +110,15 @@ func (l *failureLog) noteSettled(messages []*heldMessage) {
 	defer l.mu.Unlock()
 	for _, m := range messages {
 		if m.decision == handBack() {
+			if time.Since(l.finished.lastBack) >= stallLimit {
+				l.finished.firstBack = time.Now()
+			}
+			l.finished.lastBack = time.Now()
 			l.leave(m)
 			continue
 		}
 		delete(l.held, m)
-		l.finished = finishes{l.finished.count + 1, time.Now(), max(l.finished.latestArrival, m.arrival)}
+		l.finished = finishes{count: l.finished.count + 1, at: time.Now(), latestArrival: max(l.finished.latestArrival, m.arrival)}
 	}
 }
 

@@ -70,10 +70,19 @@ func (r *workRun) status() runStatus {
 		s.err = errRecalled
 	case stuck >= 0:
 		s.err = retried[stuck].stuck
-	default:
+	case !r.isRetired:
 		s.err = r.stall()
 	}
 	return s
+}
+
+// retire hands the failure log on to the next run. A late call of status must then leave it alone, because r.mu does not
+// guard that run's messages.
+func (r *workRun) retire() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.isRetired = true
+	r.failures.noteEnd()
 }
 
 // stall returns an error if the run is stalled by the rule at the top of this file. r.mu is held.
@@ -82,9 +91,9 @@ func (r *workRun) stall() error {
 	var copies, failing []failureRecord
 	for _, f := range all {
 		switch {
-		case f.hasLasted(f.copySince):
+		case f.hasLasted(f.copySince) && !f.isHandledAfresh():
 			copies = append(copies, f)
-		case f.keepsFailing(finished):
+		case f.keepsFailing(finished), len(all) > 1 && f.held == nil && finished.lastBack.Sub(finished.firstBack) >= stallLimit:
 			failing = append(failing, f)
 		}
 	}
@@ -104,6 +113,12 @@ func (r *workRun) stall() error {
 // does not count, because another consumer may have finished it.
 func (f failureRecord) hasLasted(since time.Time) bool {
 	return !since.IsZero() && cmp.Or(f.leftAt, time.Now()).Sub(since) >= stallLimit
+}
+
+// isHandledAfresh reports whether a redelivery of the message is in its first attempt, so that no copy of it is due. The
+// run's lock is held.
+func (f failureRecord) isHandledAfresh() bool {
+	return f.held != nil && f.held.state == stateHandling && f.held.retryPauses == 0
 }
 
 // keepsFailing reports whether a message has been failing for stallLimit. A slow attempt that follows a single failure

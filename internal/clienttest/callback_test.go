@@ -95,14 +95,14 @@ func callbacks() map[string]callback {
 			return g.dialed(rigURL).ConsumeTx(g.within(time.Hour), fromQueue("q"), o, relay)
 		}},
 		"Settled for a message that keeps returning": {busy: true, use: func(g *rig, mistake func()) error {
-			var returns atomic.Int32
+			var returns, calls atomic.Int32 // a redelivery can reach the handler before the last call of Settled
 			o := &amqpjms.ConsumeOptions{Settled: func(amqpjms.View, error) {
 				if returns.Add(1) == 3 {
 					mistake()
 				}
 			}}
 			return g.dialAndConsume(rigURL, o, func(context.Context, amqpjms.View) error {
-				if returns.Load() < 3 {
+				if calls.Add(1) <= 3 {
 					return amqpjms.ErrRedeliver
 				}
 				return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"strings"
@@ -294,5 +295,22 @@ func TestStatusInJSONShowsErrors(t *testing.T) {
 
 		require.NoError(t, g.Close(t.Context()))
 		require.ErrorIs(t, g.Status().Err, net.ErrClosed)
+	})
+}
+
+func TestHealthNoticesThatAWholeBacklogIsHandedBack(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		returns := 0
+		g.broker.Redeliver = func([]byte, bool) []byte { // the next message of a long backlog
+			returns++
+			return must((&amqp.Message{Value: fmt.Sprint(returns)}).MarshalBinary())
+		}
+		g.dial()
+		g.publish("q", "a", "b", "c")
+		g.consume(fromQueue("q"), nil, func(context.Context, amqpjms.View) error { time.Sleep(time.Second); return amqpjms.ErrRedeliver })
+		time.Sleep(20 * time.Second)
+		require.NoError(t, g.Status().Err)
+		time.Sleep(20 * time.Second)
+		require.ErrorContains(t, g.Status().Err, "handed back")
 	})
 }

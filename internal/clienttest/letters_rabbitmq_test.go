@@ -197,3 +197,31 @@ func TestListingReleasesLettersInOneFrame(t *testing.T) {
 		require.Equal(t, "a b c", g.storedTexts(rabbitDead))
 	})
 }
+
+func TestListingDoesNotTrustTheZerosOfASlowQuorumQueue(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.serveLetters("4.2.0", "quorum", 0).facts["consumer_count"] = uint32(0)
+		g.dial()
+		g.storeLetters(rabbitDead, "a", "b")
+		_, err := g.list()
+		require.ErrorContains(t, err, "try again")
+	})
+}
+
+func TestListingOnRabbitMQEndsInAFloodOfLetters(t *testing.T) {
+	withRigs(t, map[string]map[string]any{"a plain queue": nil, "a priority queue": {"x-max-priority": 9}}, func(t *testing.T, g *rig, arguments map[string]any) {
+		g.serveLetters("4.2.0", "classic", 1).facts["arguments"] = arguments
+		g.dial()
+		g.storeLetters(rabbitDead, "a")
+		err := g.DeadLetters(g.within(time.Minute), deadQueue(), func(amqpjms.Letter) error {
+			g.storeLetters(rabbitDead, "new")
+			time.Sleep(time.Millisecond)
+			return nil
+		})
+		if arguments == nil {
+			require.NoError(t, err)
+		} else {
+			require.ErrorContains(t, err, "keep arriving")
+		}
+	})
+}

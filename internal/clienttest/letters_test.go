@@ -92,8 +92,11 @@ func TestLetterSaysWhereAndWhenItFailed(t *testing.T) {
 		"a topic":               {from: newsSubscriber(), send: sendTo(newsSubscriber().Destination)},
 		"a subscription's name": {from: fromQueue("a::q"), send: addressed("a", amqpjms.Topic, "a::q")},
 		"another address":       {from: fromQueue("q"), send: addressed("a", amqpjms.Queue, "q")},
-		"no address":            {from: fromQueue("q"), send: func(g *rig) { g.publish("q", "a") }},
-		"a wrapped message":     {from: fromQueue("q"), send: func(g *rig) { g.broker.Publish("q", []byte("\x00\x53\x70\xff")) }},
+		"another Address": {
+			from: amqpjms.Consumer{Destination: amqpjms.Destination{Kind: amqpjms.Queue, Name: "q", Address: "prod.q"}}, send: sendTo(amqpjms.Queue.Named("prod.q")),
+		},
+		"no address":        {from: fromQueue("q"), send: func(g *rig) { g.publish("q", "a") }},
+		"a wrapped message": {from: fromQueue("q"), send: func(g *rig) { g.broker.Publish("q", []byte("\x00\x53\x70\xff")) }},
 	}, func(t *testing.T, g *rig, row row) {
 		g.dial()
 		done := g.consume(row.from, &amqpjms.ConsumeOptions{Limit: 1, DeadLetter: deadQueue()}, failFor("a", amqpjms.Permanent(io.EOF)))
@@ -396,5 +399,44 @@ func TestReplayDoesNotWearOutLettersOnArtemis(t *testing.T) {
 		}
 		require.ErrorContains(t, err, "near the broker's delivery limit")
 		require.Equal(t, 2, must(g.replay(allTo(amqpjms.Queue.Named("other")))))
+	})
+}
+
+func TestReplayMovesTheChosenOneOfTwoLikeLetters(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		for _, tenant := range []string{"ann", "bob"} {
+			m := letterFrom("q", "queue", "pay 10")
+			m.Annotations = amqp.Annotations{"x-tenant": tenant}
+			g.store("dead", m)
+		}
+		require.Equal(t, 1, must(g.replay(func(l amqpjms.Letter) (to amqpjms.Destination) {
+			if l.Annotation("x-tenant").String() == "bob" {
+				to = l.Origin
+			}
+			return to
+		})))
+		require.Equal(t, "bob", g.stored("q")[0].Annotations["x-tenant"])
+	})
+}
+
+func TestReplayRefusesOtherSpellingsOfABadTarget(t *testing.T) {
+	type row struct{ product, address, to string }
+	withRigs(t, map[string]row{
+		"a list with a topic":   {namedClassic, "queue://dead", "q,topic://news"},
+		"a list with the queue": {namedClassic, "queue://dead", "dead,q"},
+		"a wildcard":            {namedArtemis, "dead", "orders.#"},
+		"the queue's full name": {namedArtemis, "dead", "DLA::dead"},
+	}, func(t *testing.T, g *rig, row row) {
+		g.broker.Product = row.product
+		dead := row.address
+		if row.product == namedClassic { // the test broker does not read a consumer's options
+			dead += "?consumer.exclusive=true"
+		}
+		g.dial()
+		g.storeLetters(dead, "a")
+		moved, err := g.replay(allTo(amqpjms.Queue.Named(row.to)))
+		require.ErrorContains(t, err, "replay to")
+		require.Zero(t, moved)
 	})
 }
