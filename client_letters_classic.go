@@ -1,9 +1,11 @@
 package amqpjms
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/amqpjms/amqpjms/internal/transport"
 )
@@ -17,12 +19,13 @@ func exclusiveOnClassic(queue string) Destination {
 }
 
 // A classicKeeper serves ActiveMQ Classic, which can run dry without a sign. A listing therefore sends a marker to the
-// queue, and is complete only if it gets that marker back.
+// queue, and is complete only if it gets that marker back. Classic keeps persistent and non-persistent messages apart, and
+// either kind can overtake the other, so there is a marker for each.
 type classicKeeper struct {
 	holdingKeeper
-	marker  ID       // until it has come back
-	sendErr error    // of the marker
-	before  Opt[int] // how many letters came before it
+	markers []ID     // those that have yet to come back
+	sendErr error    // of a marker
+	before  Opt[int] // how many letters came before the last one
 }
 
 func (c *classicKeeper) begin(ctx context.Context, w *letterWalk) error {
@@ -32,11 +35,14 @@ func (c *classicKeeper) begin(ctx context.Context, w *letterWalk) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaveLimit) // a full queue blocks the send
 	defer cancel()
-	m := NewText("This marks the end of a listing of dead letters. It may be deleted.")
-	m.Type, m.MessageID = Some(typeMarker), NewID()
-	c.marker = m.MessageID
-	// Without its marker the listing fails at the end, but a replay can still make room.
-	_, c.sendErr = w.client.Send(ctx, Producer{Destination: w.queue, Priority: Some[uint8](0)}, m)
+	for _, mode := range []DeliveryMode{Persistent, NonPersistent} {
+		m := NewText("This marks the end of a listing of dead letters. It may be deleted.")
+		m.Type, m.MessageID = Some(typeMarker), NewID()
+		c.markers = append(c.markers, m.MessageID)
+		// Without a marker the listing fails at the end, but a replay can still make room.
+		_, err := w.client.Send(ctx, Producer{Destination: w.queue, Mode: mode, Priority: Some[uint8](0)}, m)
+		c.sendErr = cmp.Or(c.sendErr, err)
+	}
 	return nil
 }
 
@@ -45,8 +51,9 @@ func (c *classicKeeper) takeOwn(_ context.Context, d transport.Delivery, v View)
 	if textOf(v.Property("JMSType")) != typeMarker {
 		return false, nil
 	}
-	if id, _ := v.MessageID(); id == c.marker {
-		c.marker, c.before = ID{}, Some(c.seen)
+	id, _ := v.MessageID()
+	if i := slices.Index(c.markers, id); i >= 0 {
+		c.markers, c.before = slices.Delete(c.markers, i, i+1), Some(c.seen)
 	}
 	return true, c.link.accept(d)
 }
@@ -54,12 +61,14 @@ func (c *classicKeeper) takeOwn(_ context.Context, d transport.Delivery, v View)
 // mustGoOn is true, because Classic puts returned messages behind those that it has already read from its store.
 func (c *classicKeeper) mustGoOn() bool { return true }
 
-// isAtEnd ends a listing that has got its marker back, but would never find the queue empty.
-func (c *classicKeeper) isAtEnd() bool { return c.before.ok && c.hasSeenTwice(c.before.v) }
+// isAtEnd ends a listing that has got its markers back, but would never find the queue empty.
+func (c *classicKeeper) isAtEnd() bool {
+	return c.before.ok && len(c.markers) == 0 && c.hasSeenTwice(c.before.v)
+}
 
 func (c *classicKeeper) missing() error {
 	switch {
-	case c.marker.IsZero():
+	case len(c.markers) == 0:
 		return nil
 	case c.sendErr != nil:
 		return errUnlisted.mark(fmt.Errorf("the listing may be incomplete, because the queue must take a marker, and has not: "+

@@ -137,4 +137,7 @@ func (l *letterLink) releaseAll() {
 		l.hold(d)
 	}
 	l.transport.ReleaseAll(l.held)
+	settling, stop := context.WithTimeout(l.conn.ctx, leaveLimit)
+	defer stop()
+	_ = l.transport.Settle(settling, Released.state(), l.held...) // it waits for an oversized letter that is still arriving
 }

@@ -17,9 +17,10 @@ import (
 // If choose is nil, each letter with an Origin returns there. The exception is a safety copy from a quorum queue's last
 // delivery, whose Reason ends in "which may have succeeded". It stays, because a replay could repeat finished work.
 //
-// Replay moves nothing if choose returns a topic, the dead-letter queue itself, or a queue that is named like the topic of
-// a subscriber's letter. The same holds for the bare name of an Artemis queue that may belong to another address; write
-// ADDRESS::QUEUE. If a queue refuses a letter, that letter stays, the others move, and the error says so.
+// Replay moves nothing if choose returns a topic, an exchange, a wildcard, a list, the dead-letter queue itself, or a queue
+// that is named like the topic of a subscriber's letter. The same holds for the bare name of an Artemis queue that may
+// belong to another address; write ADDRESS::QUEUE. If a queue refuses a letter, that letter stays, the others move, and
+// the error says so.
 //
 // A letter moves as by [Client.Resend], so it keeps its id, and loses its user-id on RabbitMQ and Broker-J, and any nested
 // AMQP 0-9-1 headers. It also loses its expiration, its DeadLetter properties, and the property "retries", in which the

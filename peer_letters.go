@@ -13,8 +13,8 @@ func (p *Peer) namesOneQueue(name string) bool {
 	switch p.Product {
 	case productArtemis: // ADDRESS::QUEUE is one queue
 		return !strings.ContainsAny(name, "#*")
-	case productRabbitMQ: // the address of an exchange
-		return !strings.HasPrefix(name, "/")
+	case productRabbitMQ: // such a name is taken for an address
+		return !strings.HasPrefix(name, exchangesV2) && !strings.HasPrefix(name, RabbitMQ().QueuePrefix)
 	}
 	return !p.readsSyntaxIn(name)
 }

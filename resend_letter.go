@@ -11,9 +11,10 @@ type Letter struct {
 	View
 
 	// Origin is the queue that the message came from. It is zero unless that is known to be one queue, which a replay would
-	// reach. So it is zero for a subscriber's letter, and for one that does not note the kind of its source, as if it wraps
-	// an unreadable message. On RabbitMQ, a letter that notes neither the kind nor the time is a queue's. On Artemis it is also zero if the consumer's queue may belong to
-	// another address, because the message was sent to another name or does not say where it was sent.
+	// reach. So it is zero for a subscriber's letter, and for one that does not note the kind of its source, for example
+	// because it wraps an unreadable message. On RabbitMQ, a letter that notes neither the kind nor the time is a queue's.
+	// On Artemis, Origin is also zero if the consumer's queue may belong to another address, because the message was sent
+	// to another name or does not say where it was sent.
 	Origin Destination
 
 	Source string    // the name of the queue, topic or subscription that it came from, or "" if that is unknown

@@ -144,10 +144,14 @@ func (l *failureLog) leave(m *heldMessage) {
 			l.setAway(fingerprint, slices.DeleteFunc(alike, failureRecord.hasExpired))
 		}
 	}
-	if len(l.away) < maxAway {
-		f.held, f.leftAt = nil, time.Now()
-		l.away[m.fingerprint] = append(l.away[m.fingerprint], f)
+	for other := range l.away { // a new record replaces any other, which may be about to expire
+		if len(l.away) < maxAway {
+			break
+		}
+		delete(l.away, other)
 	}
+	f.held, f.leftAt = nil, time.Now()
+	l.away[m.fingerprint] = append(l.away[m.fingerprint], f)
 }
 
 // setAway replaces the records of a fingerprint. l.mu is held.

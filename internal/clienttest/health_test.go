@@ -307,10 +307,14 @@ func TestHealthNoticesThatAWholeBacklogIsHandedBack(t *testing.T) {
 		}
 		g.dial()
 		g.publish("q", "a", "b", "c")
-		g.consume(fromQueue("q"), nil, func(context.Context, amqpjms.View) error { time.Sleep(time.Second); return amqpjms.ErrRedeliver })
+		g.consume(fromQueue("q"), nil, func(context.Context, amqpjms.View) error { time.Sleep(10 * time.Millisecond); return amqpjms.ErrRedeliver })
 		time.Sleep(20 * time.Second)
 		require.NoError(t, g.Status().Err)
-		time.Sleep(20 * time.Second)
-		require.ErrorContains(t, g.Status().Err, "handed back")
+		time.Sleep(15 * time.Second)
+		for range 12 {
+			time.Sleep(5 * time.Second)
+			require.ErrorContains(t, g.Status().Err, "handed back")
+		}
+		require.NoError(t, g.Close(g.within(time.Minute)))
 	})
 }

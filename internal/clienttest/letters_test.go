@@ -440,3 +440,27 @@ func TestReplayRefusesOtherSpellingsOfABadTarget(t *testing.T) {
 		require.Zero(t, moved)
 	})
 }
+
+func TestListingOnClassicGoesOnAfterAMarkerThatOvertakes(t *testing.T) {
+	const received = "queue://dead?consumer.exclusive=true"
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Product = namedClassic
+		g.broker.Outcome = func(_ string, message []byte) []byte {
+			var m amqpjms.RawMessage
+			require.NoError(t, m.Parse(message))
+			marker := bytes.Clone(message)
+			if m.Header.Mode == amqpjms.Persistent {
+				go g.broker.Publish(received, marker)
+			} else {
+				time.AfterFunc(time.Millisecond, func() {
+					g.storeLetters(received, numbered("", 100)...)
+					g.broker.Publish(received, marker)
+				})
+			}
+			return amqptest.Accepted()
+		}
+		g.dial()
+		g.storeLetters(received, "a", "b")
+		require.Len(t, must(g.list()), 102)
+	})
+}
