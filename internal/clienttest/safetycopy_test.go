@@ -189,6 +189,27 @@ func TestSlowSafetyCopyIsNotSentTwice(t *testing.T) {
 	})
 }
 
+func TestOvertakenSafetyCopyIsNotSentAgainAtOnce(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.serveRabbitMQ(nil)
+		copies := 0
+		g.broker.Lag = func(address string) time.Duration {
+			if address == rabbitSafety {
+				if copies++; copies == 1 {
+					return 20 * time.Second
+				}
+			}
+			return 0
+		}
+		g.dial()
+		g.publish(rabbitSource, "slow", "quick")
+		fails := func(context.Context, amqpjms.View) error { return amqpjms.ErrPermanent }
+		require.NoError(t, <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Held: 2, Limit: 2}, fails))
+		time.Sleep(time.Minute)
+		require.Equal(t, "quick slow", g.storedTexts(rabbitSafety))
+	})
+}
+
 func TestDeclarationsDoNotCallCredentialsConcurrently(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.serveRabbitMQ(nil)

@@ -63,6 +63,9 @@ func (m *message) noteFailure(err error, now time.Duration) {
 	if m.doomed && m.doomedAt == 0 {
 		m.doomedAt = now
 	}
+	if m.doomed && m.holder == nil { // it has returned while its handler ran, and the Client may yet copy it
+		m.returnedDoomed++
+	}
 }
 
 // A queueRecord is what has happened to a queue at any time.
