@@ -101,6 +101,17 @@ func (l *failureLog) noteFailure(messages []*heldMessage, began time.Time, err e
 	}
 }
 
+// noteReturning records that a message is about to be handed back. Its redelivery can arrive before noteSettled is called,
+// and would then count as a second failing message.
+func (l *failureLog) noteReturning(m *heldMessage) {
+	if l == nil || m.decision != handBack() {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.leave(m)
+}
+
 // noteSettled records that messages are finished, unless they are meant to come again.
 func (l *failureLog) noteSettled(messages []*heldMessage) {
 	if l == nil {
