@@ -132,9 +132,14 @@ func (f failureRecord) keepsFailing(finished finishes) bool {
 // excuses reports whether the only message that keeps failing looks like a poison message beside healthy ones. r.mu is held.
 func (r *workRun) excuses(f failureRecord, finished finishes) bool {
 	m := f.held
-	others := r.inState[stateHandling] + r.inState[stateCommitting]
-	if m != nil && (m.state == stateHandling || m.state == stateCommitting) {
+	others := r.inState[stateCommitting]
+	if m != nil && m.state == stateCommitting {
 		others--
+	}
+	for t := range r.running { // not r.inState, which also counts a message that is returning after its delay
+		if first := t.messages[0]; first.state == stateHandling && (first != m || len(t.messages) > 1) {
+			others++
+		}
 	}
 	switch {
 	case others > 0: // they may just be slow

@@ -307,7 +307,10 @@ func TestHealthNoticesThatAWholeBacklogIsHandedBack(t *testing.T) {
 		}
 		g.dial()
 		g.publish("q", "a", "b", "c")
-		g.consume(fromQueue("q"), nil, func(context.Context, amqpjms.View) error { time.Sleep(10 * time.Millisecond); return amqpjms.ErrRedeliver })
+		g.consume(fromQueue("q"), nil, func(context.Context, amqpjms.View) error {
+			time.Sleep(10 * time.Millisecond)
+			return amqpjms.ErrRedeliver
+		})
 		time.Sleep(20 * time.Second)
 		require.NoError(t, g.Status().Err)
 		time.Sleep(15 * time.Second)
