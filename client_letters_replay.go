@@ -118,7 +118,7 @@ func (l Letter) checkTarget(to, dead Destination) error {
 // checkAddresses returns an error if Artemis says that it would accept the letters for some queue, and drop them.
 func (r *replay) checkAddresses(ctx context.Context) error {
 	k, err := r.client.connection(ctx)
-	if err != nil || !k.detected.routesByAddress() || !k.isIdentified() {
+	if err != nil || !k.peer.routesByAddress() || !k.isIdentified() {
 		return err
 	}
 	for to := range r.targets {
