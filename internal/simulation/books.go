@@ -59,11 +59,12 @@ type lastDelivery struct {
 
 func (m *message) noteFailure(err error, now time.Duration) {
 	m.failed++
-	m.doomed = m.doomed || errors.Is(err, amqpjms.ErrPermanent) || m.to.attempts > 0 && m.failed >= m.to.attempts
-	if m.doomed && m.doomedAt == 0 {
-		m.doomedAt = now
+	isFinal := errors.Is(err, amqpjms.ErrPermanent) || m.to.attempts > 0 && m.failed >= m.to.attempts
+	if m.doomed || !isFinal {
+		return
 	}
-	if m.doomed && m.holder == nil { // it has returned while its handler ran, and the Client may yet copy it
+	m.doomed, m.doomedAt = true, now
+	if m.holder == nil { // it has returned while its handler ran, so judgeReturn has not counted that
 		m.returnedDoomed++
 	}
 }

@@ -46,7 +46,6 @@ func run(s *scenario, verbose bool) *world {
 	for _, c := range w.clients {
 		c.faults = nil
 	}
-	w.sleep(tidyLimit)
 	w.judgeRest()
 	for _, c := range w.clients {
 		c.dismiss()
