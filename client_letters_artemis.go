@@ -17,7 +17,7 @@ type artemisKeeper struct{ holdingKeeper }
 func (a *artemisKeeper) keep(_ context.Context, d transport.Delivery, v View) error {
 	a.link.hold(d)
 	if lost := v.raw.Header.DeliveryCount.v; lost >= wornOnArtemis {
-		return fmt.Errorf("stopped at letter %d, which is near the broker's delivery limit after %d failed deliveries, such as interrupted replays: "+
+		return fmt.Errorf("stopped after %d letters, because one is near the broker's delivery limit after %d failed deliveries, such as interrupted replays: "+
 			"choose a queue for such letters too, for example another dead-letter queue", a.seen, lost)
 	}
 	return nil

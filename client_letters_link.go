@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// A walk requests at most this many letters at a time, and fewer if they would exceed lettersAheadSize.
+	// A walk requests at most this many letters at a time, and fewer if they would exceed lettersAheadSize. The comment of
+	// Client.Replay gives the number.
 	lettersAhead     = 16
 	lettersAheadSize = 2 << 20
 
@@ -95,9 +96,12 @@ func (l *letterLink) drain(w *dryWatch) error {
 	return nil
 }
 
+// hasCredit reports whether the link has requested messages that the walk has yet to take.
+func (l *letterLink) hasCredit() bool { return l.transport.Granted() > l.taken }
+
 // request issues credit once the last is used up. Topping it up earlier would make Classic miscount it.
 func (l *letterLink) request() {
-	if l.transport.Granted() > l.taken {
+	if l.hasCredit() {
 		return
 	}
 	if _, empty := l.transport.Drained(); l.draining && empty { // the final drain has taken the credit
@@ -130,7 +134,7 @@ func (l *letterLink) releaseAll() {
 	if l.from.Browse {
 		return
 	}
-	if l.transport.Granted() > l.taken { // or the released messages would come back
+	if l.hasCredit() { // or the released messages would come back
 		drainWithin(l.conn.ctx, drainLimit, l.transport.WithdrawCredit)
 	}
 	for d, ok := l.transport.Poll(); ok; d, ok = l.transport.Poll() {

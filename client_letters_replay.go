@@ -25,7 +25,9 @@ import (
 // A letter moves as by [Client.Resend], so it keeps its id, and loses its user-id on RabbitMQ and Broker-J, and any nested
 // AMQP 0-9-1 headers. It also loses its expiration, its DeadLetter properties, and the property "retries", in which the
 // manual's recipes count attempts. A letter is removed only after its new queue has accepted it. So a crash or a lost
-// connection loses none, but can leave a moved letter in both queues.
+// connection loses none, but can leave moved letters in both queues. Replay sends up to 16 letters before it waits for the
+// broker, so a lost connection can duplicate that many. It sends one at a time on ActiveMQ Classic, which could reorder
+// them, and from a quorum queue, where a lost connection would count toward the delivery limit of each.
 //
 // Replay holds the letters that stay until it has passed the last chosen one. On Artemis, a lost connection counts toward
 // their delivery limit, so Replay returns an error instead of holding a letter for which that has happened 8 times.
@@ -149,29 +151,19 @@ func (r *replay) hasMore() bool { return r != nil && r.tried < r.chosen && r.fai
 // letters as old ones, because those with a higher priority come first.
 func (r *replay) hasLookedEnough(seen int) bool { return r != nil && seen > 2*r.listed }
 
-// move sends a letter's copy if the plan says so, and reports whether its new queue has it.
-func (r *replay) move(ctx context.Context, l Letter) bool {
+// targetOf takes a letter out of the plan, and returns its new queue, or zero if it stays.
+func (r *replay) targetOf(l Letter) Destination {
+	if !r.hasMore() {
+		return Destination{}
+	}
 	key := l.hash(r.seed)
 	targets := r.plan[key]
-	if len(targets) == 0 || r.failure != nil {
-		return false
+	if len(targets) == 0 {
+		return Destination{}
 	}
 	r.plan[key] = targets[1:]
-	if targets[0].IsZero() {
-		return false
+	if !targets[0].IsZero() {
+		r.tried++
 	}
-	r.tried++
-	err := r.client.Resend(ctx, targets[0], l.View, &ResendOptions{NoExpiration: true, Properties: []Entry{
-		{Name: propertyDeadLetterReason}, {Name: propertyDeadLetterSource}, {Name: propertyDeadLetterKind}, {Name: propertyDeadLetterTime},
-		{Name: propertyDeadLetterSentTo}, {Name: propertyClassicCause}, {Name: "retries"},
-	}})
-	switch {
-	case err == nil:
-		r.moved++
-	case errors.Is(err, ErrNotSent) && ctx.Err() == nil:
-		r.refusal = cmp.Or(r.refusal, err)
-	default:
-		r.failure = err
-	}
-	return err == nil
+	return targets[0]
 }
