@@ -3,6 +3,7 @@ package amqpjms
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/amqpjms/amqpjms/internal/transport"
 )
@@ -21,4 +22,29 @@ func (a *artemisKeeper) keep(_ context.Context, d transport.Delivery, v View) er
 			"choose a queue for such letters too, for example another dead-letter queue", a.seen, lost)
 	}
 	return nil
+}
+
+// isMulticast reports whether Artemis says that the queue in a name ADDRESS::QUEUE is a subscription. It accepts and drops
+// a message that addresses such a queue as a queue, and no link shows that. A letter's notes do not show it either, because
+// they can have the routing type from before a divert. As in findOtherAddress, a failure to ask counts as no.
+func (k *connection) isMulticast(ctx context.Context, queue Destination) bool {
+	_, name, isFull := strings.Cut(k.peer.plainName(queue), "::") // the broker refuses a subscription's bare name
+	if !isFull || k.budget.Senders() < 2 || k.management.isSilent() {
+		return false
+	}
+	asking, cancel := context.WithTimeout(ctx, connectLimit)
+	defer cancel()
+	if k.attachOnly(asking, artemisManagement()) != nil {
+		return false
+	}
+	m, leave, err := k.openManagement(asking)
+	if err != nil {
+		return false
+	}
+	defer leave(asking)
+	routing, _ := readAttribute[string](asking, m, "queue."+name, "routingType")
+	if asking.Err() != nil && ctx.Err() == nil {
+		k.management.timedOut.Store(true)
+	}
+	return routing == "MULTICAST"
 }

@@ -22,6 +22,9 @@ import (
 // belong to another address; write ADDRESS::QUEUE. If a queue refuses a letter, that letter stays, the others move, and
 // the error says so.
 //
+// Artemis drops a letter that is replayed to a subscription (a multicast queue), and after a divert, its own letter can
+// have one as its Origin. Replay asks the broker, and then moves nothing, but only if the user may manage the broker.
+//
 // A letter moves as by [Client.Resend], so it keeps its id, and loses its user-id on RabbitMQ and Broker-J, and any nested
 // AMQP 0-9-1 headers. It also loses its expiration, its DeadLetter properties, and the property "retries", in which the
 // manual's recipes count attempts. A letter is removed only after its new queue has accepted it. So a crash or a lost
@@ -126,6 +129,10 @@ func (r *replay) checkAddresses(ctx context.Context) error {
 	for to := range r.targets {
 		if name, address := k.findOtherAddress(to); address != "" {
 			return invalid("replay to", to.brief(), "the queue's address has another name, so Artemis would drop the letters: name it "+quote(address+"::"+name))
+		}
+		if k.isMulticast(ctx, to) {
+			return invalid("replay to", to.brief(), "it is a subscription (a multicast queue), so Artemis would drop the letters: "+
+				"choose another queue, or Resend them to a Topic of that name")
 		}
 	}
 	return nil

@@ -319,9 +319,12 @@ func TestReplayRefusesTargetBeforeAnythingMoves(t *testing.T) {
 		"itself":            {amqpjms.Queue.Named("dead::dead"), "the dead-letter queue itself"},
 		"a topic's name":    {amqpjms.Queue.Named("news"), "its topic's name"},
 		"another address":   {amqpjms.Queue.Named("app.dead"), `name it "app::app.dead"`},
+		"a subscription":    {amqpjms.Queue.Named("sales::billing"), "multicast"},
 		"a diverted letter": {amqpjms.Queue.Named("diverted"), "ADDRESS::QUEUE"},
 	}, func(t *testing.T, g *rig, row row) {
-		g.manage(misplacedQueue())
+		known := misplacedQueue()
+		known["queue.billing"] = `["MULTICAST"]`
+		g.manage(known)
 		g.dial()
 		last := letterFrom("news", "topic", "b")
 		if row.to.Name == "diverted" {
@@ -338,6 +341,20 @@ func TestReplayRefusesTargetBeforeAnythingMoves(t *testing.T) {
 		require.ErrorContains(t, err, row.want)
 		require.Zero(t, n)
 		require.Equal(t, "a b", g.storedTexts("dead"))
+	})
+}
+
+func TestReplayToFullNameGoesOnUnlessItIsASubscription(t *testing.T) {
+	withRigs(t, map[string]func(*rig){
+		"anycast":       func(g *rig) { g.manage(resources{"queue.q": `["ANYCAST"]`}) },
+		"unknown queue": func(g *rig) { g.manage(resources{}) },
+		"no permission": func(g *rig) { g.answer(amqptest.Management, amqptest.Answer{Refuse: "amqp:unauthorized-access"}) },
+		"no answer":     func(g *rig) { g.broker.Managed = true },
+	}, func(t *testing.T, g *rig, serve func(*rig)) {
+		serve(g)
+		g.dial()
+		g.store("dead", letterFrom("a::q", "queue", "a"), letterFrom("b::r", "queue", "b"), letterFrom("c::s", "queue", "c"))
+		require.Equal(t, 3, must(g.replay(nil)))
 	})
 }
 
