@@ -51,6 +51,9 @@ func (c *Client) Replay(ctx context.Context, queue Destination, choose func(Lett
 	if r.moved == r.chosen && errors.Is(walkErr, errUnlisted) { // it has found all that it looked for
 		walkErr = nil
 	}
+	if errors.Is(r.failure, ErrNotSent) && ctx.Err() == nil { // the walk has canceled the send
+		r.failure = w.explain(r.failure)
+	}
 	err = cmp.Or(walkErr, r.failure, r.refusal)
 	if errors.Is(r.failure, ErrOutcomeUnknown) { // it says that a letter may be in both queues
 		err = r.failure

@@ -2,6 +2,7 @@ package clienttest
 
 import (
 	"bytes"
+	"context"
 	"slices"
 	"strconv"
 	"strings"
@@ -144,6 +145,24 @@ func TestReplayToAQueueThatStopsInABatch(t *testing.T) {
 		require.Equal(t, want, n)
 		require.Equal(t, strings.Join(texts[:want], " "), g.storedTexts("q"))
 		require.Equal(t, strings.Join(texts[want:], " "), g.storedTexts("dead"))
+	})
+}
+
+func TestReplayThatWaitsForItsTargetSaysWhyItEnded(t *testing.T) {
+	withRigs(t, map[string]func(*rig) string{
+		"cut":          func(g *rig) string { g.broker.Cut(); return "the connection was lost" },
+		"Client.Close": func(g *rig) string { _ = g.Close(g.t.Context()); return "closed" },
+	}, func(t *testing.T, g *rig, interrupt func(*rig) string) {
+		g.answer("q", amqptest.Answer{Blocked: true})
+		g.dial()
+		g.storeLetters("dead", "a", "b")
+		done := inBackground(func() error { _, err := g.replay(nil); return err })
+		time.Sleep(10 * time.Second)
+		want := interrupt(g)
+		err := <-done
+		require.ErrorContains(t, err, want)
+		require.NotErrorIs(t, err, context.Canceled)
+		require.Equal(t, "a b", g.storedTexts("dead"))
 	})
 }
 
