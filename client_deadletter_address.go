@@ -20,7 +20,7 @@ import (
 // then sent unchecked instead, because a stop would lose it.
 func (s *consumption) checkDeadLetterQueue(ctx context.Context) error {
 	k := s.conn
-	if !k.detected.routesByAddress() || !k.isIdentified() || k.management.isSilent() {
+	if !k.peer.routesByAddress() || !k.isIdentified() || k.management.isSilent() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, k.briefLimit())

@@ -40,7 +40,7 @@ const errNotesTooLarge = reason("the notes may take the dead letter over the bro
 // checkLetterSize returns an error if a letter with notes exceeds the broker's usual hidden limit, although its original
 // does not. To try that letter would cost the connection, and with it the messages that cannot return to the broker.
 func (k *connection) checkLetterSize(m *heldMessage, size int) error {
-	exceeds := k.detected.mayExceedHiddenLimit
+	exceeds := k.peer.mayExceedHiddenLimit
 	if m.letterForm != withoutNotes && exceeds(size) && !exceeds(len(m.view.Encoded())) {
 		return errNotesTooLarge
 	}

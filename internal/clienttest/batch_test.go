@@ -161,7 +161,8 @@ func TestLimitTakesNoMore(t *testing.T) {
 
 func TestLimitCountsReturningRejectionOnce(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
-		g.options.Peer, g.broker.RequeuesRejected = amqpjms.BrokerJ(), true
+		g.standFor(amqpjms.BrokerJ())
+		g.broker.RequeuesRejected = true
 		g.dial()
 		g.publish("q", "bad", "1", "2", "3")
 		require.NoError(t, <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 3}, failFor("bad", amqpjms.Permanent(io.EOF))))

@@ -37,7 +37,7 @@ func TestClientDeadLetterKeepsDestination(t *testing.T) {
 		"default exchange": {amqpjms.RabbitMQ(), "", "", "q", nil},
 		"to before key":    {amqpjms.RabbitMQ(), "/queues/q", "retry", "k", nil},
 	}, func(t *testing.T, g *rig, r row) {
-		g.options.Peer = r.peer
+		g.standFor(r.peer)
 		g.dial()
 		m := amqp.Message{Value: "x", Properties: &amqp.MessageProperties{To: &r.to}, ApplicationProperties: map[string]any{originalDestination: "stale"},
 			Annotations: amqp.Annotations{"x-exchange": r.exchange, "x-routing-key": r.key}}
@@ -67,7 +67,7 @@ func TestClientDeadLetterKnowsSpellingsOfItsQueue(t *testing.T) {
 		"a subscription's queue":    {amqpjms.Artemis(), "sales::billing", "sales", "sales"},
 		"a broker without options":  {amqpjms.BrokerJ(), "q?a", "q", "q"},
 	}, func(t *testing.T, g *rig, r row) {
-		g.options.Peer = r.peer
+		g.standFor(r.peer)
 		g.dial()
 		g.broker.Publish(r.from, must((&amqp.Message{Value: "x", Properties: &amqp.MessageProperties{To: &r.to}}).MarshalBinary()))
 		require.NoError(t, <-g.consume(fromQueue(r.from), &amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named("dead")}, givingUp))
@@ -188,7 +188,7 @@ func TestConsumerKeepsItsOwnDeadLetter(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withRigs(t, everyConsume(), func(t *testing.T, g *rig, consume consumeFunc) {
-				g.options.Peer = r.peer
+				g.standFor(r.peer)
 				g.dial()
 				letters, status := g.failTwice(consume, r.from, r.dead, r.route)
 				if !r.keeps {

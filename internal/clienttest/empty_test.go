@@ -243,7 +243,8 @@ func TestUntilEmptyStopsWaitingWhenAMessageWhoseOutcomeWasLostIsBack(t *testing.
 
 func TestUntilEmptyReportsMessagesThatKeepReturning(t *testing.T) {
 	withRigs(t, map[string]int{"one": 1, "several": 30}, func(t *testing.T, g *rig, bad int) {
-		g.options.Peer, g.broker.RequeuesRejected = amqpjms.BrokerJ(), true
+		g.standFor(amqpjms.BrokerJ())
+		g.broker.RequeuesRejected = true
 		g.dial()
 		for n := range bad {
 			g.publish("q", strconv.Itoa(n))
@@ -262,7 +263,8 @@ func TestUntilEmptyReportsMessagesThatKeepReturning(t *testing.T) {
 
 func TestUntilEmptyFinishesNewMessagesBeforeItReportsOneThatKeepsReturning(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
-		g.options.Peer, g.broker.RequeuesRejected = amqpjms.BrokerJ(), true
+		g.standFor(amqpjms.BrokerJ())
+		g.broker.RequeuesRejected = true
 		g.dial()
 		g.publish("q", "bad", "good")
 		recovering := failingFor(time.Minute)
@@ -314,7 +316,8 @@ func TestUntilEmptyHandlesPreSettledMessagesBeforeItFails(t *testing.T) {
 // A slow handler leaves the link without credit, so a rejected message takes long to come back.
 func TestSlowHandlerRecognizesReturningMessages(t *testing.T) {
 	withRigs(t, map[string]amqpjms.ConsumeOptions{"limit": {Limit: 4}, "until empty": {UntilEmpty: true}}, func(t *testing.T, g *rig, o amqpjms.ConsumeOptions) {
-		g.options.Peer, g.broker.RequeuesRejected = amqpjms.BrokerJ(), true
+		g.standFor(amqpjms.BrokerJ())
+		g.broker.RequeuesRejected = true
 		g.dial()
 		g.publish("q", "1", "2", "3", "good")
 		err := <-g.consume(fromQueue("q"), &o, func(_ context.Context, v amqpjms.View) error {
@@ -400,7 +403,8 @@ func TestUntilEmptyWaitsAWhileForAMessageThatWasHandedBack(t *testing.T) {
 
 func TestUntilEmptyGoesOnWhileNewMessagesArriveBesideOneThatKeepsReturning(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
-		g.options.Peer, g.broker.RequeuesRejected = amqpjms.BrokerJ(), true
+		g.standFor(amqpjms.BrokerJ())
+		g.broker.RequeuesRejected = true
 		g.dial()
 		g.publish("q", "bad")
 		done := g.consume(fromQueue("q"), untilEmpty(), asTextSays)

@@ -360,7 +360,7 @@ func (g *rig) publishInSequence(number int64, text string) {
 
 func TestAnotherMessageWithTheSameSequenceNumberReplacesNoneAtServiceBus(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
-		g.options.Peer = amqpjms.ServiceBus()
+		g.standFor(amqpjms.ServiceBus())
 		g.dial()
 		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Held: 10}, failingFor(time.Second))
 		g.publishInSequence(1, "first")
@@ -373,7 +373,7 @@ func TestAnotherMessageWithTheSameSequenceNumberReplacesNoneAtServiceBus(t *test
 // The commit accepts the delivery whose lock has expired, so the new delivery needs an outcome of its own.
 func TestRedeliveryDuringACommitIsSettledAtServiceBus(t *testing.T) {
 	withTxRig(t, func(t *testing.T, g *rig) {
-		g.options.Peer = amqpjms.ServiceBus()
+		g.standFor(amqpjms.ServiceBus())
 		g.broker.Lag = func(string) time.Duration { return time.Second }
 		g.dial()
 		g.publishInSequence(1, "x")

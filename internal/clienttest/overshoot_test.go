@@ -157,7 +157,7 @@ func TestPreSettledStopKeepsToTheDeadlineOfClose(t *testing.T) {
 
 func TestJobEndsBetweenTheMessagesOfATrickle(t *testing.T) {
 	withRigs(t, map[string]amqpjms.Consumer{"unsettled": fromQueue("q"), "pre-settled": preSettledQueue()}, func(t *testing.T, g *rig, from amqpjms.Consumer) {
-		g.options.Peer = amqpjms.RabbitMQ3()
+		g.standFor(amqpjms.RabbitMQ3())
 		g.dial()
 		done := g.consume(from, &amqpjms.ConsumeOptions{UntilEmpty: true, Held: 1}, nil)
 		for range 4 {
@@ -203,7 +203,7 @@ func TestJobDelaysItsDrainOnlyIfThatCouldLoseAMessage(t *testing.T) {
 
 func TestBlockedGroupHoldsUpNoOtherWithoutTopUps(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
-		g.options.Peer = amqpjms.RabbitMQ3()
+		g.standFor(amqpjms.RabbitMQ3())
 		g.dial()
 		g.publish("/amq/queue/q", append(slices.Repeat([]string{"stuck/"}, 100), slices.Repeat([]string{"other/"}, 1000)...)...)
 		g.consume(fromQueue("q"), nil, func(_ context.Context, v amqpjms.View) error {

@@ -67,7 +67,8 @@ func TestRedeliverWaitsAnotherStepEachTime(t *testing.T) {
 	withRigs(t, map[string]amqpjms.Peer{
 		"Artemis": amqpjms.Artemis(), "Classic": amqpjms.ActiveMQ(), "Broker-J": amqpjms.BrokerJ(), "RabbitMQ": amqpjms.RabbitMQ(),
 	}, func(t *testing.T, g *rig, peer amqpjms.Peer) {
-		g.options.Peer, g.broker.Redeliver = peer, counted
+		g.standFor(peer)
+		g.broker.Redeliver = counted
 		g.dial()
 		g.publish(must(peer.Address(amqpjms.Queue.Named("q"))), "again")
 		var waits []int64 // in milliseconds

@@ -17,7 +17,7 @@ func TestClientLogsWhyReplyToSTOMPIsDropped(t *testing.T) {
 		"topic": "/queues/%2Ftopic%2Freplies",
 	}, func(t *testing.T, g *rig, replyTo string) {
 		g.answer(replyTo, amqptest.Answer{Refuse: "amqp:not-found"})
-		g.options.Peer = amqpjms.RabbitMQ()
+		g.standFor(amqpjms.RabbitMQ())
 		g.dial()
 		request := &amqp.Message{Properties: &amqp.MessageProperties{MessageID: "ID:1", ReplyTo: &replyTo}, Value: privateBody}
 		require.NoError(t, g.echo(t.Context(), amqpjms.Consumer{Peer: g.options.Peer}.View(request, time.Now())))

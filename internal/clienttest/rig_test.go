@@ -64,6 +64,14 @@ func withRigs[Row any](t *testing.T, rows map[string]Row, test func(*testing.T, 
 	}
 }
 
+// standFor sets the Client's Peer. If that names another product, the broker announces none, so that the Peer counts.
+func (g *rig) standFor(peer amqpjms.Peer) {
+	g.options.Peer = peer
+	if peer.Product != "" && peer.Product != amqpjms.Artemis().Product {
+		g.broker.Product = ""
+	}
+}
+
 func (g *rig) dial() { require.NoError(g.t, g.dialURL(rigURL)) }
 
 func (g *rig) dialURL(url string) (err error) {

@@ -103,7 +103,8 @@ func TestClientRefusedMessageMayHaveArrived(t *testing.T) {
 		"RabbitMQ 3 queue":           {amqpjms.RabbitMQ3(), amqpjms.Queue, amqptest.Rejected(), amqpjms.ErrNotSent},
 		"other topic":                {amqpjms.Artemis(), amqpjms.Topic, amqptest.Rejected(), amqpjms.ErrNotSent},
 	}, func(t *testing.T, g *rig, row row) {
-		g.options.Peer, g.broker.Outcome = row.peer, func(string, []byte) []byte { return row.state }
+		g.standFor(row.peer)
+		g.broker.Outcome = func(string, []byte) []byte { return row.state }
 		g.dial()
 		stamp, err := g.Send(t.Context(), amqpjms.Producer{Destination: row.kind.Named("q")}, amqpjms.NewText(""))
 		requireFate(t, err, row.fate)
@@ -156,7 +157,8 @@ func TestClientConsumesAfterPeerUsedUpCredit(t *testing.T) {
 func TestClientCountsSends(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		outcomes := [][]byte{amqptest.Accepted(), amqptest.Accepted(), amqptest.Released(), amqptest.Released(), amqptest.Modified()}
-		g.options.Peer, g.broker.Outcome = amqpjms.RabbitMQ(), func(string, []byte) (state []byte) {
+		g.standFor(amqpjms.RabbitMQ())
+		g.broker.Outcome = func(string, []byte) (state []byte) {
 			state, outcomes = outcomes[0], outcomes[1:]
 			return state
 		}

@@ -45,7 +45,7 @@ func TestClientSendReportsOutcome(t *testing.T) {
 	}, func(t *testing.T, g *rig, row row) {
 		g.broker.Outcome = func(string, []byte) []byte { return row.state }
 		if row.want == nil {
-			g.options.Peer = amqpjms.RabbitMQ()
+			g.standFor(amqpjms.RabbitMQ())
 		}
 		g.dial()
 		stamp, err := g.Send(t.Context(), amqpjms.Producer{Destination: row.kind.Named("q")}, amqpjms.NewText(privateBody))

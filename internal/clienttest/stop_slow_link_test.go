@@ -53,7 +53,8 @@ func (c slowReader) Close() error {
 // dialSlowQuorumQueue connects over a slow link to a broker that requeues as a quorum queue does. It returns the address
 // of the queue "q".
 func (g *rig) dialSlowQuorumQueue(bytesPerSecond int) (address string) {
-	g.options.Peer, g.broker.ReturnsBehind = amqpjms.RabbitMQ(), true
+	g.standFor(amqpjms.RabbitMQ())
+	g.broker.ReturnsBehind = true
 	g.wrapSockets(func(c net.Conn) net.Conn {
 		limited, endLimit := context.WithCancel(context.Background())
 		return slowReader{c, bytesPerSecond, limited, endLimit}

@@ -372,9 +372,9 @@ func TestTransactChecksItsMessagesAgainAfterAReconnect(t *testing.T) {
 	withTxRigs(t, map[string]row{
 		"delay":                  {product: classicProduct, delay: time.Hour, want: "schedulerSupport"},
 		"schedule":               {product: classicProduct, properties: cron, want: "schedulerSupport"},
-		"schedule at Artemis":    {product: artemisProduct, properties: cron, want: "AMQ_SCHEDULED_CRON"},
+		"schedule at Artemis":    {product: artemisProduct, properties: cron, want: "another kind of broker"},
 		"delay that has ended":   {product: classicProduct, delay: time.Second},
-		"delay at Artemis":       {product: artemisProduct, delay: time.Hour},
+		"delay at Artemis":       {product: artemisProduct, delay: time.Hour, want: "another kind of broker"},
 		"forwarded schedule":     {product: classicProduct, properties: cron, forward: true},
 		"message without either": {product: classicProduct},
 	}, func(t *testing.T, g *rig, row row) {
@@ -401,7 +401,7 @@ func TestTransactChecksItsMessagesAgainAfterAReconnect(t *testing.T) {
 			return
 		}
 		requireFate(t, err, amqpjms.ErrNotSent)
-		require.ErrorIs(t, err, amqpjms.ErrUnsupported)
+		require.Equal(t, row.product == classicProduct, errors.Is(err, amqpjms.ErrUnsupported))
 		require.ErrorContains(t, err, row.want)
 		require.Empty(t, g.queued("queue://q"))
 	})
