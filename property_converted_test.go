@@ -140,7 +140,7 @@ func TestForwardKeepsWhatAConversionAdded(t *testing.T) {
 	want := maps.Clone(m.ApplicationProperties)
 	m.ApplicationProperties["JMSXGroupFirstForConsumer"] = true // so that the forward looks for stale properties
 	for _, v := range bothViews(t, m) {
-		got := must(unmarshal(must(v.appendForward(nil, &Peer{Product: productArtemis}, Queue.Named("q"), time.Now()))))
+		got := must(unmarshal(must(v.appendForward(nil, &Peer{Product: productArtemis}, ownPeerSetting, Queue.Named("q"), time.Now()))))
 		assert.Equal(t, want, got.ApplicationProperties)
 	}
 }
