@@ -253,7 +253,7 @@ func (l *txLinks) release(ended func()) {
 
 // checkTransactions returns an error unless the peer has a coordinator.
 func (k *connection) checkTransactions(ctx context.Context) error {
-	if k.peer.lacksTransactions() || k.options.Peer.lacksTransactions() { // amqpjmstest refuses what the user's Peer lacks
+	if peer := k.shownPeer(); peer.lacksTransactions() {
 		return ErrUnsupported.because("amqpjms: RabbitMQ has no transactions over AMQP 1.0")
 	}
 	_, err := k.coordinates.get(ctx, k, func() (bool, error) {

@@ -80,7 +80,9 @@ func (c *connection) Open(o protocol.Open) protocol.Greeting {
 		}
 	}
 	c.clientID = o.Container
-	return protocol.Greeting{MaxFrame: maxFrame, Offers: offers, Properties: map[string][]byte{"product": wire.AppendString(nil, product)}}
+	// The platform tells a Client that this Artemis stands in for the product that ClientOptions.Peer names.
+	properties := map[string][]byte{"product": wire.AppendString(nil, product), "platform": wire.AppendString(nil, "amqpjmstest")}
+	return protocol.Greeting{MaxFrame: maxFrame, Offers: offers, Properties: properties}
 }
 
 func (c *connection) Begin(int) bool { return true }

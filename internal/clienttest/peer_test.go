@@ -8,8 +8,10 @@ import (
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/amqpjmstest"
 	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/amqpjms/amqpjms/internal/wire"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -154,6 +156,46 @@ func TestAnyPeerFollowsRabbitMQsVersion(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAnyPeerHasItsSelectorCheckedForTheBroker(t *testing.T) {
+	withEachPeer(t, amqpjms.Artemis(), func(t *testing.T, g *rig) {
+		if g.options.Peer != (amqpjms.Peer{}) {
+			g.options.Peer.Selects = true
+		}
+		g.dial()
+		err := <-g.consume(amqpjms.Consumer{Destination: amqpjms.Topic.Named("news"), Selector: "JMSPriority > 4"}, nil, nil)
+		require.ErrorContains(t, err, "AMQPriority")
+	})
+}
+
+// amqpjmstest announces Artemis, but a test that names another product gets that product's rules.
+func TestTestBrokerStandsInForThePeersProduct(t *testing.T) {
+	dial := func(peer amqpjms.Peer) *amqpjms.Client {
+		broker := amqpjmstest.NewBroker()
+		options := broker.Options()
+		options.Peer = peer
+		c := must(amqpjms.Dial(t.Context(), "amqp://test", options))
+		t.Cleanup(func() {
+			require.NoError(t, c.Close(context.Background()))
+			broker.Close()
+		})
+		require.Equal(t, peer, c.Peer())
+		return c
+	}
+	job, ignore := &amqpjms.ConsumeOptions{UntilEmpty: true}, func(context.Context, amqpjms.View) error { return nil }
+	classic, rabbit := dial(amqpjms.ActiveMQ()), dial(amqpjms.RabbitMQ())
+	require.NoError(t, classic.Consume(t.Context(), amqpjms.Consumer{Destination: amqpjms.Topic.Named("news"), Selector: "JMSPriority > 4"}, job, ignore))
+	require.ErrorIs(t, rabbit.Consume(t.Context(), amqpjms.Consumer{Destination: amqpjms.Queue.Named("q"), Browse: true}, job, ignore), amqpjms.ErrUnsupported)
+	require.ErrorIs(t, rabbit.Transact(t.Context(), sending("x", "a")), amqpjms.ErrUnsupported)
+
+	request := amqpjms.NewText("")
+	request.ReplyTo = amqpjms.TemporaryQueue.Named("r") // which Resend would refuse to take to another product
+	must(classic.Send(t.Context(), toQueue("q"), request))
+	require.NoError(t, classic.Consume(t.Context(), fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 1}, func(ctx context.Context, v amqpjms.View) error {
+		assert.NoError(t, classic.Resend(ctx, amqpjms.Queue.Named("next"), v, nil))
+		return nil
+	}))
 }
 
 // A release means that a topic has no subscribers only at RabbitMQ. At any other broker, the message is lost.

@@ -447,7 +447,7 @@ func TestTransactTestsTheSchedulerOnceAfterAReconnect(t *testing.T) {
 func TestTransactionsUnsupported(t *testing.T) {
 	answers := func(a amqptest.Answer) func(*rig) { return func(g *rig) { g.answer(amqptest.Coordinator, a) } }
 	withTxRigs(t, map[string]func(*rig){
-		"RabbitMQ":        func(g *rig) { g.options.Peer = amqpjms.RabbitMQ() },
+		"RabbitMQ":        func(g *rig) { g.standFor(amqpjms.RabbitMQ()) },
 		"one session":     func(g *rig) { g.broker.Sessions = 1 },
 		"not implemented": answers(amqptest.Answer{Refuse: "amqp:not-implemented"}),
 		"not allowed":     answers(amqptest.Answer{Refuse: "amqp:not-allowed"}),
