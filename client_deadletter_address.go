@@ -57,8 +57,32 @@ func (s *consumption) noteFailedCopy(err error) {
 // whose queue has another name, even a browser creates a second queue there, which then takes half of the messages.
 func (k *connection) findOtherAddress(queue Destination) (name, address string) {
 	name = k.peer.plainName(queue)
-	if strings.Contains(name, "::") || k.budget.Senders() < 2 { // a request and its reply need a session each
+	if strings.Contains(name, "::") {
 		return name, ""
+	}
+	k.askArtemis(func(ctx context.Context, m *management) {
+		found, err := readAttribute[string](ctx, m, "queue."+name, "address")
+		// The attach creates what the first letter would create. If it is refused, the letter fails by itself.
+		if err != nil || found == name || k.attachOnly(ctx, queue) != nil {
+			return
+		}
+		// The address of that name may have a queue or a divert of its own. It has the prefix, unless the acceptor removes that.
+		written, _ := k.peer.Address(queue)
+		for _, target := range []string{name, written} {
+			bindings, err := readAttribute[[]string](ctx, m, "address."+target, "bindingNames")
+			if len(bindings) > 0 || err != nil && err != errNoResource {
+				return
+			}
+		}
+		address = found
+	})
+	return name, address
+}
+
+// askArtemis calls ask if it can reach Artemis's management service.
+func (k *connection) askArtemis(ask func(context.Context, *management)) {
+	if k.budget.Senders() < 2 || k.management.isSilent() { // a request and its reply need a session each
+		return
 	}
 	ctx, cancel := context.WithTimeout(k.ctx, connectLimit)
 	defer cancel()
@@ -68,31 +92,14 @@ func (k *connection) findOtherAddress(queue Destination) (name, address string) 
 		}
 	}()
 	if k.attachOnly(ctx, artemisManagement()) != nil {
-		return name, ""
+		return
 	}
 	m, leave, err := k.openManagement(ctx)
 	if err != nil {
-		return name, ""
+		return
 	}
 	defer leave(ctx)
-
-	address, err = readAttribute[string](ctx, m, "queue."+name, "address")
-	if err != nil || address == name {
-		return name, ""
-	}
-	// The attach creates what the first letter would create. If it is refused, the letter fails by itself.
-	if k.attachOnly(ctx, queue) != nil {
-		return name, ""
-	}
-	// The address of that name may have a queue or a divert of its own. It has the prefix, unless the acceptor removes that.
-	written, _ := k.peer.Address(queue)
-	for _, target := range []string{name, written} {
-		bindings, err := readAttribute[[]string](ctx, m, "address."+target, "bindingNames")
-		if len(bindings) > 0 || err != nil && err != errNoResource {
-			return name, ""
-		}
-	}
-	return name, address
+	ask(ctx, m)
 }
 
 // attachOnly attaches a sender, and sends nothing.

@@ -24,27 +24,28 @@ func (a *artemisKeeper) keep(_ context.Context, d transport.Delivery, v View) er
 	return nil
 }
 
-// isMulticast reports whether Artemis says that the queue in a name ADDRESS::QUEUE is a subscription. It accepts and drops
-// a message that addresses such a queue as a queue, and no link shows that. A letter's notes do not show it either, because
-// they can have the routing type from before a divert. As in findOtherAddress, a failure to ask counts as no.
-func (k *connection) isMulticast(ctx context.Context, queue Destination) bool {
-	_, name, isFull := strings.Cut(k.peer.plainName(queue), "::") // the broker refuses a subscription's bare name
-	if !isFull || k.budget.Senders() < 2 || k.management.isSilent() {
-		return false
+// checkArtemisQueue returns an error if Artemis says that it would accept the letters for a queue, and drop them. No link
+// shows that. A letter's notes do not show it either, because they can have the routing type from before a divert. As in
+// findOtherAddress, a failure to ask is no error.
+func (k *connection) checkArtemisQueue(to Destination) error {
+	name, address := k.findOtherAddress(to)
+	var routing string
+	if named, queue, isFull := strings.Cut(name, "::"); isFull { // the broker refuses a subscription's bare name
+		name = queue
+		k.askArtemis(func(ctx context.Context, m *management) {
+			routing, _ = readAttribute[string](ctx, m, "queue."+queue, "routingType")
+			address, _ = readAttribute[string](ctx, m, "queue."+queue, "address")
+		})
+		if address == named || !k.peer.namesOneQueue(address) { // a wildcard's queue is reached through other addresses
+			address = ""
+		}
 	}
-	asking, cancel := context.WithTimeout(ctx, connectLimit)
-	defer cancel()
-	if k.attachOnly(asking, artemisManagement()) != nil {
-		return false
+	switch {
+	case routing == "MULTICAST":
+		return invalid("replay to", to.brief(), "it is a subscription (a multicast queue), so Artemis would drop the letters: "+
+			"choose another queue, or Resend them to a Topic of that name")
+	case address != "":
+		return invalid("replay to", to.brief(), "the queue's address has another name, so Artemis would drop the letters: name it "+quote(address+"::"+name))
 	}
-	m, leave, err := k.openManagement(asking)
-	if err != nil {
-		return false
-	}
-	defer leave(asking)
-	routing, _ := readAttribute[string](asking, m, "queue."+name, "routingType")
-	if asking.Err() != nil && ctx.Err() == nil {
-		k.management.timedOut.Store(true)
-	}
-	return routing == "MULTICAST"
+	return nil
 }

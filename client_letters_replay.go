@@ -130,12 +130,8 @@ func (r *replay) checkAddresses(ctx context.Context) error {
 		return err
 	}
 	for to := range r.targets {
-		if name, address := k.findOtherAddress(to); address != "" {
-			return invalid("replay to", to.brief(), "the queue's address has another name, so Artemis would drop the letters: name it "+quote(address+"::"+name))
-		}
-		if k.isMulticast(ctx, to) {
-			return invalid("replay to", to.brief(), "it is a subscription (a multicast queue), so Artemis would drop the letters: "+
-				"choose another queue, or Resend them to a Topic of that name")
+		if err := k.checkArtemisQueue(to); err != nil || ctx.Err() != nil {
+			return cmp.Or(err, ctx.Err())
 		}
 	}
 	return nil

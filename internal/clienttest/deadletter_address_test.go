@@ -31,7 +31,11 @@ func (g *rig) manage(known resources) (change func(resources)) {
 		if address == amqptest.Management && request.UnmarshalBinary(message) == nil {
 			mu.Lock()
 			defer mu.Unlock()
-			value, found := known[request.ApplicationProperties["_AMQ_ResourceName"].(string)]
+			resource := request.ApplicationProperties["_AMQ_ResourceName"].(string)
+			if request.ApplicationProperties["_AMQ_Attribute"] == "routingType" {
+				resource += " routing"
+			}
+			value, found := known[resource]
 			reply := &amqp.Message{Value: value, ApplicationProperties: map[string]any{"_AMQ_OperationSucceeded": found}}
 			go g.broker.Publish(*request.Properties.ReplyTo, must(reply.MarshalBinary()))
 		}

@@ -319,11 +319,12 @@ func TestReplayRefusesTargetBeforeAnythingMoves(t *testing.T) {
 		"itself":            {amqpjms.Queue.Named("dead::dead"), "the dead-letter queue itself"},
 		"a topic's name":    {amqpjms.Queue.Named("news"), "its topic's name"},
 		"another address":   {amqpjms.Queue.Named("app.dead"), `name it "app::app.dead"`},
+		"a wrong address":   {amqpjms.Queue.Named("ap::app.dead"), `name it "app::app.dead"`},
 		"a subscription":    {amqpjms.Queue.Named("sales::billing"), "multicast"},
 		"a diverted letter": {amqpjms.Queue.Named("diverted"), "ADDRESS::QUEUE"},
 	}, func(t *testing.T, g *rig, row row) {
 		known := misplacedQueue()
-		known["queue.billing"] = `["MULTICAST"]`
+		known["queue.billing"], known["queue.billing routing"] = `["sales"]`, `["MULTICAST"]`
 		g.manage(known)
 		g.dial()
 		last := letterFrom("news", "topic", "b")
@@ -344,9 +345,10 @@ func TestReplayRefusesTargetBeforeAnythingMoves(t *testing.T) {
 	})
 }
 
-func TestReplayToFullNameGoesOnUnlessItIsASubscription(t *testing.T) {
+func TestReplayToFullNameGoesOnUnlessArtemisWouldDropIt(t *testing.T) {
 	withRigs(t, map[string]func(*rig){
-		"anycast":       func(g *rig) { g.manage(resources{"queue.q": `["ANYCAST"]`}) },
+		"anycast":       func(g *rig) { g.manage(resources{"queue.q": `["a"]`, "queue.q routing": `["ANYCAST"]`}) },
+		"a wildcard":    func(g *rig) { g.manage(resources{"queue.q": `["#"]`, "queue.q routing": `["ANYCAST"]`}) },
 		"unknown queue": func(g *rig) { g.manage(resources{}) },
 		"no permission": func(g *rig) { g.answer(amqptest.Management, amqptest.Answer{Refuse: "amqp:unauthorized-access"}) },
 		"no answer":     func(g *rig) { g.broker.Managed = true },

@@ -32,7 +32,7 @@ func TestReplayAtArtemis(t *testing.T) {
 	replayRoutes(t, artemis(), artemis().start(t), []artemisRoute{
 		{"named like its address", queue, "@::@", queue.Named("@"), "@", nil},
 		{"named like its address, sent to in full", queue, "@::@", queue.Named("@::@"), "@", nil},
-		{"another name", queue, "@::@.in", queue.Named("@"), "@::@.in", []string{"@.in"}},
+		{"another name", queue, "@::@.in", queue.Named("@"), "@::@.in", []string{"@.in", "@-mistyped::@.in"}},
 		{"another name, sent to in full", queue, "@::@.in", queue.Named("@::@.in"), "@::@.in", []string{"@.in"}},
 		{"subscription", topic, "@::@.in", topic.Named("@"), "", []string{"@::@.in", "@.in", "@"}},
 		{"subscription named like its address", topic, "@::@", topic.Named("@"), "", []string{"@", "@::@"}},
