@@ -199,6 +199,7 @@ func (s service) keepPublishing(t *testing.T, to node) (accepted *textRecord, st
 	return accepted, stop
 }
 
+// This test follows the steps in README.md.
 func TestJDBCStoreMoveToVirtualTopic(t *testing.T) {
 	t.Parallel()
 	c := classicOnDerby(t)
@@ -212,7 +213,7 @@ func TestJDBCStoreMoveToVirtualTopic(t *testing.T) {
 	published, stopPublishing := c.service(t).keepPublishing(t, sales)
 	handled.awaitMore(t, 10)
 
-	// Step 1: catch up, one message at a time. The manual first waits for message 2, which only keepDurableSubsActive="false" requires.
+	// Step 1: catch up, one message at a time. The steps first wait for message 2, which only keepDurableSubsActive="false" requires.
 	in.stop()
 	s.close(t)
 	s = c.subscriberOf(t, sales)
@@ -220,7 +221,7 @@ func TestJDBCStoreMoveToVirtualTopic(t *testing.T) {
 	handled.await(t, published.all()...)
 
 	// Step 2: make the topic virtual.
-	pasteXML(t, c.path, manualBlock(t, "classic.md", "JDBC store"))
+	pasteXML(t, c.path, blockBelow(t, "README.md", "Moving a subscription to a virtual topic"))
 	c.server.restart(t)
 	published.awaitMore(t, 10) // only the subscription gets these
 

@@ -53,7 +53,7 @@ func TestTakeover(t *testing.T) {
 		}
 	}
 	t.Run("the manual's example", func(t *testing.T) {
-		name := regexp.MustCompile("Topic.Named\\(`(.*?)`\\)").FindSubmatch(must(os.ReadFile("../../docs/from-jms.md")))
+		name := regexp.MustCompile("Topic.Named\\(`(.*?)`\\)").FindSubmatch(must(os.ReadFile("../../docs/java.md")))
 		require.NotNil(t, name)
 		o := newTakeover(t, a, route{art, artAt, "core://" + artAt}, javaSubscriber{topic: "sales", id: "billing", name: springName})
 		o.requireRoundTrip(t, o.service(t), amqpjms.Consumer{Destination: amqpjms.Topic.Named(string(name[1]))})
