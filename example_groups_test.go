@@ -64,6 +64,10 @@ func (r *resequencer) handle(_ context.Context, v amqpjms.View) error {
 }
 
 // A handler restores the order of a group that the broker has reordered, and skips a duplicate.
+//
+// The number can be GroupSeq, unless you close groups with a GroupSeq of -1. In that case put it in a property, so that the
+// closing message has a number too. If each message carries the complete state, it is enough to skip those whose number is
+// not above the stored one.
 func ExampleClient_Consume_outOfOrder() {
 	broker := amqpjmstest.NewBroker()
 	defer broker.Close()
@@ -196,6 +200,8 @@ func ExampleClient_Consume_keyFromProperty() {
 
 // A Key groups orders by a field of their JSON. If Key returns an error, the message goes to DeadLetter.
 // With several replicas, the queue also needs an exclusive consumer; see docs/groups.md.
+//
+// To print a key, use the value that you made it from, because GroupKey.String adds quotes.
 func ExampleClient_Consume_keyFromJSON() {
 	broker := amqpjmstest.NewBroker()
 	defer broker.Close()

@@ -64,6 +64,10 @@ func CreateSubscription(ctx context.Context, c *amqpjms.Client, from amqpjms.Con
 }
 
 // A library turns Consume into a channel of messages with Ack and Nack.
+//
+// Such a library should not let users receive several messages in one transaction, although JMS allows it, because with the
+// Client a dropped connection can commit half of it. View.Payload converts text from its charset to UTF-8, while Body().Data
+// has the original bytes, and BytesBody adds a content type.
 func Example_wrapper() {
 	broker := amqpjmstest.NewBroker()
 	defer broker.Close()
