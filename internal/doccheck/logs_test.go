@@ -41,7 +41,7 @@ func TestLogsUseNoReservedKey(t *testing.T) {
 	require.Greater(t, literals, 100)
 
 	reserved := regexp.MustCompile(`slog\.\w+\(.*, "(` + strings.Join(reservedLogKeys, "|") + `)",`)
-	for path, text := range filesMatching(t, "README.md", "docs/*.md") {
+	for path, text := range manualPages(t) {
 		assert.Empty(t, reserved.FindString(text), path)
 	}
 }
