@@ -34,6 +34,9 @@ import (
 //
 // Replay holds the letters that stay until it has passed the last chosen one. On Artemis, a lost connection counts toward
 // their delivery limit, so Replay returns an error instead of holding a letter for which that has happened 8 times.
+//
+// To enforce a deadline on replayed messages, have the sender put it in a property, and check that in choose. A broker's own
+// replay operation, retryMessages, skips the copies that a Client has sent to DeadLetter.
 func (c *Client) Replay(ctx context.Context, queue Destination, choose func(Letter) Destination) (replayed int, err error) {
 	if choose == nil {
 		choose = originUnlessDone

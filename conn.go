@@ -12,6 +12,9 @@ import (
 //
 // go-amqp still ends a link on symbolic section descriptors, arrays of arrays, lists or described
 // values, and some map keys, and panics on maps with described lists as keys.
+//
+// go-amqp also ends a link on a map of over 32,768 entries or a list of over 65,536, from version 1.7.0. It panics on a map
+// whose key is a described map, array or binary too. [Check] reports all of these.
 type CharRewriter struct {
 	// Decimals also turns decimal32, decimal64 and decimal128 into uint, ulong and uuid, with
 	// meaningless values. Set it before Wrap.

@@ -90,6 +90,12 @@ func refusedByNMSView(t *testing.T, c golden.Case) view {
 }
 
 // What NMS read is evidence only as long as the same settings give the same bytes.
+//
+// Qpid JMS can omit the header of a non-persistent message, and .NET's NMS client then reads that message as persistent. NMS
+// reads this package's messages correctly, because they state their mode.
+//
+// NMS.ActiveMQ never sees an AMQP sender's message id, so its responders must echo the correlation id. If NMS.AMQP sets
+// JMSXGroupID instead of NMSXGroupId, that arrives as an application property.
 func TestAppendWritesWhatNMSRead(t *testing.T) {
 	cases := golden.Read(t, "testdata/nms/receive.txt", golden.NMSKeys()...)
 	require.Len(t, cases, 33)

@@ -15,6 +15,9 @@ type Letter struct {
 	// because it wraps an unreadable message. On RabbitMQ, a letter that notes neither the kind nor the time is a queue's.
 	// On Artemis, Origin is also zero if the consumer's queue may belong to another address, because the message was sent
 	// to another name or does not say where it was sent.
+	//
+	// Origin is also zero for a DeadLetter copy from a wildcard or list. A message in ActiveMQ.DLQ shows no origin if it came
+	// from OpenWire, or if the broker has the jms transformer; to record it, give your consumers a DeadLetter.
 	Origin Destination
 
 	Source string    // the name of the queue, topic or subscription that it came from, or "" if that is unknown

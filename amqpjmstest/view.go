@@ -11,6 +11,9 @@ import (
 // "test". The View has the id, timestamp and defaults of a zero [amqpjms.Producer], and its Message
 // field is nil, as in every View from a Client. For a nil or invalid message, View returns the same
 // error as [amqpjms.Client.Send].
+//
+// Do not use Consumer.View to build a handler's argument. It sets View.Message, which a Client always leaves nil, so a
+// handler that reads that field would work only in the test.
 func View(m *amqpjms.Message) (amqpjms.View, error) {
 	b := NewBroker()
 	defer b.Close()

@@ -51,6 +51,8 @@ func TestRefusedSharedSubscriberWarnsOfBacklogAndRetries(t *testing.T) {
 	})
 }
 
+// To take over a subscription that Qpid JMS has created, keep the exact selector text, and set AnySelector if Consume
+// refuses it. The limits of ParseSelector keep LIKE matching linear in the value's length.
 func TestRefusedDurableSelectorWarnsOfBacklog(t *testing.T) {
 	type row struct {
 		topic, selector        string
@@ -71,7 +73,7 @@ func TestRefusedDurableSelectorWarnsOfBacklog(t *testing.T) {
 		} else {
 			require.ErrorAs(t, err, new(*amqpjms.ValueError))
 		}
-		require.Equal(t, r.warns, strings.HasSuffix(err.Error(), "set Consumer.AnySelector, because a change can delete its backlog (see docs/selectors.md)"), "%v", err)
+		require.Equal(t, r.warns, strings.HasSuffix(err.Error(), "set Consumer.AnySelector, because a change can delete its backlog (see docs/messages.md#selectors)"), "%v", err)
 		require.Zero(t, g.frames("attach", ""))
 	})
 }

@@ -50,7 +50,7 @@ func TestRecorded(t *testing.T) {
 			t.Run(filepath.Base(file)+"/"+r.Shape+"/"+r.Format, func(t *testing.T) {
 				require.Contains(t, types, r.Shape)
 				v := reflect.New(types[r.Shape])
-				if r.Shape == "Opt/embedded" && r.Format == "xml" { // needs the edit in docs/configuration.md
+				if r.Shape == "Opt/embedded" && r.Format == "xml" { // needs the edit in docs/connecting.md#embedded-types
 					require.ErrorContains(t, decode(r.Format, r.Data, v.Interface()), `"Own": unknown in an Opt`)
 					v = reflect.New(types["Opt/named"])
 				}

@@ -28,7 +28,7 @@ type storedSettings struct {
 		ByKind   map[amqpjms.DestinationKind]amqpjms.DeliveryMode `xml:"-"`
 		Quoted   amqpjms.DeliveryMode                             `json:",string" xml:",attr"`
 
-		// These embedded the package's types, and have had the edit under "Embedded types" in docs/configuration.md.
+		// These embedded the package's types, and have had the edit under "Embedded types" in docs/connecting.md#embedded-types.
 		Route struct {
 			Destination
 			Weight int

@@ -47,6 +47,13 @@ func isOptionName(name string) bool {
 }
 
 // options are the decoded options of a URL, by name.
+//
+// An option can also have the prefix failover.nested. A client id, virtual host or idle timeout must not contradict
+// ClientOptions, and all URLs must have the same client id and idle timeout. That timeout is in milliseconds, and 0 disables
+// it. amqp.saslMechanisms only limits the mechanisms, so EXTERNAL and XOAUTH2 also need ClientOptions.Conn.SASLType.
+// RabbitMQ ignores a bare name in amqp.vhost, so the name belongs in the URL's path. Instead of transport.verifyHost=false,
+// users set TLSConfig.ServerName to a subject alternative name of the certificate. If it has none, the broker needs a new
+// certificate.
 type options map[string]string
 
 // An option is one NAME=VALUE of a query.
@@ -104,7 +111,7 @@ func (o options) read(before, query string) error {
 
 // add adds an option that must set something.
 func (o options) add(p option) error {
-	const remedy = "remove it, and see docs/from-jms.md for what replaces it"
+	const remedy = "remove it, and see docs/java.md for what replaces it"
 	settings := []string{optionClientID, optionUser, optionPassword, optionHostName, optionIdleTimeout, OptionMechanisms}
 	switch {
 	case !p.paired || !isOptionName(p.name):

@@ -31,6 +31,10 @@ func (s service) giveUpOnNext(t *testing.T, from amqpjms.Consumer, deadLetter am
 	}))
 }
 
+// On Classic, the Client recognizes a shared message by its topic, by VirtualTopic. in the queue's name, or by a to field
+// that names another destination. Durable subscriptions need both attributes of the manual's strategy. A policyEntry that is
+// added for it needs maxProducersToAudit and any defaultEntry's settings. The new dead-letter queues need monitoring, and
+// the Client's own rejections reach them only with NoSafetyCopy.
 func TestTwoServicesRejectTheSameMessage(t *testing.T) {
 	t.Parallel()
 	const fanOuts = `<!-- inside <broker> --><destinationInterceptors><virtualDestinationInterceptor><virtualDestinations>
@@ -117,6 +121,11 @@ func (s service) failTwice(t *testing.T, to, dead node, a, b amqpjms.Consumer) {
 	s.mailbox(t, b).expect(t, "end").stop()
 }
 
+// On Artemis, an AMQP client's durable subscription is the queue CLIENTID.NAME, or NAME:global if it is shared and has no
+// client id. A resend needs Topic.Named("ADDRESS::QUEUE") even if both names are the same. A wrong name creates a queue,
+// which also collects the topic's later messages. To repair that, check that no Java service uses that queue, because core
+// clients omit :global. Then resend the stranded letters from there, and only afterwards delete the queue. Core and AMQP
+// clients can get separate queues for the same subscription, so that both receive every message.
 func TestResendingToASharedSubscription(t *testing.T) {
 	t.Parallel()
 	c := artemisWith(t, recommended(t, "artemis.md"))

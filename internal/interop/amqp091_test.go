@@ -21,6 +21,16 @@ import (
 
 // RabbitMQ 4.0 passes a reply-to on unchanged, and accepts it as an address if it has no slash. RabbitMQ 4.3 passes on
 // /queues/NAME, and does not accept a name alone. Both reject /queues/NAME unless NAME is fully percent-encoded.
+//
+// RabbitMQ's own JMS client 3.4.0, with an RMQDestination whose amqp is true, reads a TextMessage only from text that is
+// sent as data. It sends its id, type, timestamp and group as application properties. It throws on a reply to its temporary
+// queue, but its direct reply-to works.
+//
+// On RabbitMQ 4.2.5, a 0-9-1 message's type arrives as the annotation x-basic-type, and app_id is the group in both
+// directions. A 0-9-1 consumer sees the numeric headers x-opt-jms-dest and x-opt-jms-msg-type, and a uuid id as urn:uuid:….
+// Its reply-to is a queue name, so Reply works, and direct reply-to works on 4.2 and 4.3, but not on 4.0. A Request to a
+// 0-9-1 responder can time out if its id is a ulong, a binary, over 255 bytes, or a string that starts with urn:uuid:, so it
+// should keep the default id.
 func amqp091Features() []feature {
 	fs := []feature{
 		{name: "AMQP 0-9-1 asks with its own queue, Go replies", run: func(t *testing.T, s *site) (d diff) {

@@ -71,6 +71,8 @@ func TestSharedNameClashDeletesBacklog(t *testing.T) {
 	}, installedArtemis(), installedBrokerJ())
 }
 
+// Consume and Consumer.Open refuse a durable subscription with NoLocal on Broker-J. Instead, a service can mark its own
+// messages with a property, and select origin IS NULL OR origin <> 'me'.
 func TestOfflineNoLocalOnBrokerJ(t *testing.T) {
 	on(t, func(t *testing.T, s *site) {
 		// subscribe creates a subscription with plain go-amqp. It returns the consumer, and a function that attaches again.

@@ -76,6 +76,10 @@ func TestClientOverTLS(t *testing.T) {
 	}, installed()...)
 }
 
+// Refused credentials show as "auth failed", or as AMQ229031 on Artemis. A login by client certificate fails in the same way
+// if it needs SASLTypeExternal. If a send gets AMQ229031 after Dial has succeeded, the password has changed, or Artemis
+// cannot reach its user store. Plain amqp.Dial fails with "unexpected protocol header 0x3" if the broker needs a login: put
+// a user in the URL, or set SASLType to amqp.SASLTypeAnonymous().
 func TestClientCredentials(t *testing.T) {
 	guest := installedRabbitMQ()
 	guest.user, guest.password = "guest", "guest"

@@ -200,6 +200,9 @@ func TestClientSharesSubscription(t *testing.T) {
 }
 
 // Artemis deletes the queue of a volatile subscription some time after its last consumer has left.
+//
+// On Artemis, a consumer that joins a non-durable shared subscription just as the last one leaves gets no messages, unless
+// both use one Client. A durable subscription does not have that problem.
 func TestClientReopensVolatileSubscription(t *testing.T) {
 	on(t, func(t *testing.T, s *site) {
 		topic, from := s.durable(t)

@@ -14,6 +14,11 @@ import (
 
 // The sizes are a little below the brokers' default limits. Broker-J announces its limit as RabbitMQ does, and is left
 // out because a message of 100 MiB takes long.
+//
+// If a letter exceeds the broker's size limit, the Client omits DeadLetterOriginalDestination, then DeadLetterReason, and
+// then DeadLetterSource, and the log still has the reason. If the letter is still too large, or Classic's limit is below 10
+// MiB, the Client keeps trying and never succeeds. The copy also omits DeadLetterOriginalDestination if the message has over
+// 30 kB of properties, and on Classic if it has about 10 MiB or more, or if the destination's name contains an emoji.
 func TestDeadLetterOfAMessageNearTheSizeLimit(t *testing.T) {
 	reason := strings.Repeat("r", 390)
 	fail := func(context.Context, amqpjms.View) error { return amqpjms.Permanent(errors.New(reason)) }

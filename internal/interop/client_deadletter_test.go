@@ -66,6 +66,9 @@ func TestClientKeepsMessageWithoutDeadLetterQueue(t *testing.T) {
 	}, installedBrokerJ(), installedArtemis(), installedRabbitMQ())
 }
 
+// Artemis deletes a rejected message if no queue is bound to its dead-letter-address, whereas artemis create binds one.
+// Service Bus (untested) takes the DeadLetterReason from the rejection's info. Workers, like the Client, leaves a message in
+// a Broker-J queue after 15 deliveries.
 func TestClientRejectsToBrokersDeadLetters(t *testing.T) {
 	test := func(t *testing.T, s *site, queueType string) {
 		q, dead := s.withDeadLetters(t, s.name, queueType)

@@ -84,6 +84,10 @@ func TestUntilEmptyInBatches(t *testing.T) {
 	})
 }
 
+// To remove one message from a queue, consume with the selector JMSMessageID = 'ID:…', a Limit of 1 and UntilEmpty.
+// Stamp.MessageID.JMSMessageID gives that string for a message that you sent. If the message is missing, delayed or held by
+// another consumer, Consume returns nil without calling the handler. That can also happen for an id that starts with
+// ID:AMQP_, which brokers spell differently. Classic searches only the front of a long queue, and RabbitMQ has no selectors.
 func TestUntilEmptyWithSelector(t *testing.T) {
 	on(t, func(t *testing.T, s *site) {
 		n, c, q := backlogSize(), s.service(t), s.node(t, "queue")
@@ -106,6 +110,9 @@ func TestUntilEmptyWithOneMatchAtTheEnd(t *testing.T) {
 	}, javaBrokers()...)
 }
 
+// On Classic, a browser ends after 400 messages if any policyEntry applies to the queue, even the recommended one. A higher
+// maxBrowsePageSize shows more, but can fill the broker's memory, which blocks other queues and also ends browsers early. A
+// browser with a selector can miss messages too.
 func TestUntilEmptyAsBrowser(t *testing.T) {
 	on(t, func(t *testing.T, s *site) {
 		n, c, q := backlogSize(), s.service(t), s.node(t, "queue")

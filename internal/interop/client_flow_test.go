@@ -87,6 +87,15 @@ func (f *flood) stop(t *testing.T) {
 }
 
 // Broker-J takes back the credit of a queue that has 100 KB.
+//
+// While a broker is full, Status.NotSent or Unknown rises. Until a send times out, Blocked grows, as does Busy if a handler
+// is sending, but on Classic Blocked can stay 0. A send that times out returns ErrOutcomeUnknown, and its message can still
+// arrive. With Artemis's FAIL policy, RabbitMQ 4's reject-publish or Classic's sendFailIfNoSpace, the send fails with
+// ErrNotSent instead, although Artemis still blocks a link that opens while the address is full. For a full disk, Artemis
+// logs AMQ222210.
+//
+// Plain go-amqp reports a full queue as "credit limit exceeded", but can also say that just because its context has ended.
+// If amqp:resource-limit-exceeded comes with "local-idle-timeout expired", the cause is an idle timeout, not a full broker.
 func TestClientWaitsForFullQueue(t *testing.T) {
 	on(t, func(t *testing.T, s *site) {
 		c, q := s.distantService(t), s.queue(t, "block."+s.name)
@@ -132,6 +141,12 @@ func TestClientWaitsForMemoryAlarm(t *testing.T) {
 }
 
 // RabbitMQ rejects a message for a topic if one queue is full, though the others take it.
+//
+// An error matches both ErrNotAccepted and ErrOutcomeUnknown if RabbitMQ or an unknown broker rejects a message for a topic,
+// if a broker answers with the outcome modified, or if Classic refuses a message because one queue of a virtual or composite
+// destination is full. Some consumers may have received that message, so a sender must check for ErrNotSent before it sends
+// again. Classic can have delivered copies even after ErrNotSent if a full destination both forwards and keeps messages
+// (forwardOnly="false"), or if a later part of a composite destination fails for a reason other than space.
 func TestClientReportsPartlyRefusedMessage(t *testing.T) {
 	on(t, func(t *testing.T, s *site) {
 		c, topic, roomy, full := s.service(t), s.topic(t, s.name), s.queue(t, s.name), s.name+".full"

@@ -49,6 +49,17 @@ func (c caller) callAfter(t *testing.T, freeze time.Duration, call string) strin
 
 // After a freeze, the first call and the Client's reader start together, and the reader's deadline has passed.
 // The test does not run beside others, which could hold up many readers at once.
+//
+// Platforms such as AWS Lambda (untested) freeze a process between calls. If a freeze outlasts IdleTimeout, the next call
+// checks whether the connection has dropped, and consumers treat the drop like any other. Rarely, a call still fails, and
+// can be retried on the same Client as its error allows. That happens if a proxy or the broker dropped the connection before
+// IdleTimeout elapsed, so keep IdleTimeout well below their timeouts, for example at half. It also happens if the whole
+// machine was asleep, if DialContext wraps the socket in a type without a SyscallConn method, if the call was in flight when
+// the freeze began, or if it starts just before the Client learns of the drop, as on a very busy machine.
+//
+// If DialContext returns a type that has a SyscallConn method but ignores read deadlines, a silence of IdleTimeout looks
+// like a freeze. The next call then waits 200 ms, and fails if its context ends sooner. That type can embed a net.Conn
+// instead of a *net.TCPConn, or IdleTimeout can be -1. With either workaround, the first call after a real freeze can fail.
 func TestClientCallsAfterFreeze(t *testing.T) {
 	const processes, freezes, idle, freeze = 20, 6, 3 * time.Second, 4 * time.Second
 	program := buildProgram(t, "caller")

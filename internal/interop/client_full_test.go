@@ -20,6 +20,11 @@ import (
 
 // The first try of each dead letter blocks for 30 s, so the brokers run at once, and count as one parallel test.
 // The test takes about 90 s.
+//
+// While a dead letter waits for room, messages outside its group go on, except on Azure Service Bus or if Classic's store is
+// full. Once the broker has room, the copies that are due go ahead of new messages, but may wait for a running handler. If
+// its link ends, a pre-settled consumer or non-durable subscriber can lose its waiting dead letters. Classic's
+// sendFailIfNoSpaceAfterTimeout can then discard even a copy that was already sent, so it should stay unset.
 func TestClientDrainsFullBroker(t *testing.T) {
 	t.Parallel()
 	var running sync.WaitGroup

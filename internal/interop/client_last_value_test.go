@@ -22,6 +22,18 @@ import (
 const lastValueQueues = `<!-- inside <address-settings> -->
 <address-setting match="last.#"><default-last-value-queue>true</default-last-value-queue></address-setting>`
 
+// With default-last-value-queue in its address-setting, an Artemis queue keeps only the newest message for each string in
+// _AMQ_LVQ_NAME. A custom last-value-key, ConsumeOptions.Key, Workers, ErrRedeliver, a refused commit, and a job that ends
+// with a failed message can each still lose values. With a redelivery-delay, a released value deletes a newer one. If the
+// queue has a custom key, messages that lack it but have _AMQ_LVQ_NAME replace each other.
+//
+// A dead letter loses _AMQ_LVQ_NAME, so no newer value would replace its replay, and it is better to send the current value
+// instead. After a retry or a consumer's restart, an old value can still be handled last, so a handler should compare
+// version numbers.
+//
+// In a non-destructive queue, even an accepted read counts as a delivery. After many reads, one ErrRedeliver or dropped
+// connection can therefore remove the value for all readers, and a stopping consumer can duplicate the messages that it
+// holds.
 func TestClientKeepsLastValuesAtShutdown(t *testing.T) {
 	t.Parallel()
 	// Before 2.31 the Client releases the values that it holds. 2.21 keeps them, but 2.28 and 2.30 delete them.

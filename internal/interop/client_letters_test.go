@@ -106,6 +106,8 @@ func TestClientReadsBrokersOwnLetters(t *testing.T) {
 	}, installedArtemis(), installedBrokerJ(), installedRabbitMQ())
 }
 
+// Before RabbitMQ 4.3, a letter with a data body and no to or subject looks as if it came from AMQP 0-9-1, so the listing
+// stops there too.
 func TestListingOfQuorumQueueLosesNothing(t *testing.T) {
 	t.Parallel()
 	t.Run("user-id, routing keys and priorities", func(t *testing.T) {

@@ -95,6 +95,8 @@ func TestSendAllInterrupted(t *testing.T) {
 	run("cancelled", func(_ *faultProxy, cancel func()) { cancel() })
 }
 
+// On Classic, a batch of over 200 messages may not fill, because the broker can pause at that number until some are
+// accepted. A short BatchWait limits the delay.
 func TestBatchGivesUpOnlyItsBadMessage(t *testing.T) {
 	t.Parallel()
 	const size, bad = 500, 317
@@ -133,6 +135,9 @@ func TestBatchGivesUpOnlyItsBadMessage(t *testing.T) {
 }
 
 // A quorum queue counts each return of a prefetched message, and gives it up after 20.
+//
+// A sent message cannot be canceled, but unless it is delayed, a consumer can remove it with a selector on its id and a
+// Limit of 1.
 func TestLimitTakesNoOtherMessage(t *testing.T) {
 	onQueues(t, func(t *testing.T, s *site, q node) {
 		var deliveries atomic.Int32

@@ -24,6 +24,9 @@ func memory() (allocated, kept int) {
 }
 
 // The figures are those of the whole process, so this test must not be parallel.
+//
+// A Client's memory use does not grow over time, although a broker's can. Handlers need memory too, for example for decoded
+// JSON, which is one reason to set GOMEMLIMIT to about 80% of the process's limit.
 func TestClientMemory(t *testing.T) {
 	url := "amqp://" + artemis().own(t).hostPort
 	for _, row := range []struct{ size, queues int }{{3 << 20, 50}, {48 << 20, 1}} {

@@ -32,6 +32,8 @@ func (m *management) request(t *testing.T, verb, path string, body any) {
 	require.Regexp(t, "^20", *answer.Properties.Subject, "%v", answer.Value)
 }
 
+// On RabbitMQ 4, a name that starts with /exchanges/ is an address, whose routing key is optional. Received messages carry
+// that name too. In a flag, JSON or jmswire, it is written queue:///exchanges/shop/order.new.
 func TestClientSendsToExchangeByReceivedName(t *testing.T) {
 	onRabbitMQ(t, func(t *testing.T, s *site) {
 		c, q, exchange, key := s.service(t), s.node(t, "queue"), "shop "+s.name, "order/new"
@@ -79,6 +81,8 @@ func textReachesEachReader(t *testing.T, s *site, q node) {
 	}
 }
 
+// RabbitMQ can refuse a bare queue name with amqp_address_v1_not_permitted, because it needs /queues/NAME. On a plain
+// go-amqp connection, a Peer writes that address.
 func TestClientReportsUnroutableCommand(t *testing.T) {
 	onRabbitMQ(t, func(t *testing.T, s *site) {
 		c, q, exchange, m := s.service(t), s.node(t, "queue"), "/exchanges/"+s.name, amqpjms.NewText("command")

@@ -44,6 +44,10 @@ func (s service) request(t *testing.T, q node, replyTo amqpjms.Destination, n in
 	require.NoError(t, cmp.Or(errs...))
 }
 
+// Request returns only the first reply, and times out if the reply has no correlation id, although Java's QueueRequestor
+// accepts such a reply. The Client warns about the first one, unless the request names a ReplyTo. A requester that cannot
+// change the responder can Send the request with a named ReplyTo queue that no other request is using, and Consume that
+// queue with a Limit of 1. If requests share the queue, it must select on a property that the responder copies.
 func TestClientRequests(t *testing.T) {
 	onQueues(t, func(t *testing.T, s *site, q node) {
 		s.service(t).respond(t, q)
@@ -60,6 +64,21 @@ func TestClientRequests(t *testing.T) {
 	})
 }
 
+// These are the Client's counterparts of JMS calls that docs/java.md does not list. Dial stands for createConnection,
+// createContext and start; ClientOptions.ClientID for setClientID; Client.Status and the log for setExceptionListener;
+// canceling Consume and Client.Close for stop and close; Queue.Named and Topic.Named for createQueue and createTopic, or
+// Spring's pubSubDomain. SendAll, or Send in goroutines, replaces a CompletionListener, and ConsumeBatches replaces
+// CLIENT_ACKNOWLEDGE for every N messages. Consumer.Subscription with Durable, Shared or both stands for the calls that
+// create such consumers, Consumer.Browse with UntilEmpty for a QueueBrowser, and Client.Unsubscribe for unsubscribe. Flags
+// or JSON replace JNDI.
+//
+// Spring ignores its timeToLive without explicitQosEnabled, which Boot's time-to-live property enables. Its redelivery
+// policy makes 10 immediate attempts with Artemis core, or 7 attempts a second apart with OpenWire, and retries end at the
+// expiration. SkipExpired does the latter here, and bypasses DeadLetter. Later messages wait for a failing one only with a
+// constant Key, which serializes all handlers. A retry stays in the process, so unlike recover or rollback it sets neither
+// JMSRedelivered nor JMSXDeliveryCount. Unlike Spring, Reply copies the request's mode and priority. Spring's
+// MappingJackson2MessageConverter takes the class from the property that setTypeIdPropertyName names, and by default sends
+// bytes.
 func TestClientWithJava(t *testing.T) {
 	qpid := func(s *site) string { return s.url() }
 	a := startApp(t, qpid(activeMQ().site(t)))
@@ -157,6 +176,9 @@ func TestClientOutlivesEndedSessions(t *testing.T) {
 
 // Without auto-creation, Artemis rejects a reply on a link that is older than the deletion of its queue, and gives no
 // standard condition for that.
+//
+// If the responder lacks permission to create a queue for a late reply, Artemis refuses the reply. From 2.42, uuid-namespace
+// without auto-creation prevents that too, but ordinary queues with UUID names must then be declared.
 func TestClientDropsLateReplyAtArtemis(t *testing.T) {
 	type responder func(ctx context.Context, c service, from amqpjms.Consumer, o *amqpjms.ConsumeOptions, before func(amqpjms.View)) error
 	responders := map[string]responder{
@@ -214,6 +236,9 @@ func TestClientDropsLateReplyAtArtemis(t *testing.T) {
 }
 
 // The responder does what Broker-J does to a reply from AMQP 0-9-1: it turns the string "ID:<uuid>" into a uuid.
+//
+// On Broker-J, a requester that uses AMQP 0-9-1 or 0-10 must set a correlation id that does not start with ID:, because the
+// broker rewrites its message id. That comes from a trial that no test repeats.
 func TestClientRequestWhoseIDBecomesAUUID(t *testing.T) {
 	on(t, func(t *testing.T, s *site) {
 		c, q := s.service(t), s.node(t, "queue")
@@ -231,6 +256,9 @@ func TestClientRequestWhoseIDBecomesAUUID(t *testing.T) {
 }
 
 // A plain go-amqp requester does not say whether its reply-to is a queue or a topic.
+//
+// A non-JMS requester may not say whether its reply-to is a queue or a topic. Resend can then guess wrong when it bridges
+// the request, and the reply is lost. A bridge avoids that with Request and Reply.
 func TestReplyReachesPlainRequesterOnArtemis(t *testing.T) {
 	s := installedArtemis().site(t)
 	c, m := s.service(t), amqpjms.NewText("re")

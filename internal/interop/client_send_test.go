@@ -106,6 +106,10 @@ func (s service) delayedSends(t *testing.T, to node, delay time.Duration) map[st
 	}
 }
 
+// On Classic, one long delay can keep all later delayed messages on disk, even after they are consumed. If tens of thousands
+// are due together, some can be tens of seconds late, or minutes on an overloaded broker. To cancel a delayed message, one
+// needs its scheduledJobId, which only the jms transformer exposes. In a last-value queue on Broker-J, a delayed message can
+// survive a newer value, and arrive after it.
 func TestClientServesDelay(t *testing.T) {
 	on(t, func(t *testing.T, s *site) {
 		c, q := s.service(t), s.node(t, "queue")

@@ -11,6 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// Before RabbitMQ 4.1, the Client cannot tell a stream from a queue that holds a shovel's copies of its messages.
+// ErrRedeliver then acts as a plain error for such a message, and the Client gives up on it after Attempts, so that queue
+// needs a DeadLetter. With one handler and no Key, such messages also wait for each other.
 func TestCopyFromAStreamCanBeHandedBack(t *testing.T) {
 	onRabbitMQ(t, func(t *testing.T, s *site) {
 		for _, how := range []string{"forward", "dead-letter"} {

@@ -19,6 +19,10 @@ import (
 
 // The outputs of a few dozen inputs fill the queue before they are committed, although its consumer
 // keeps it empty.
+//
+// If a destination is full, one input of ConsumeTx fails, and the others are delayed. A program's own open transactions can
+// fill a small queue, so it must limit how many run at once. On Artemis and Classic, other processes' uncommitted messages
+// can do that too, until a healthy input has used up its Attempts.
 func TestConsumeTxIntoSmallQueue(t *testing.T) {
 	const inputs = 600
 	padding := strings.Repeat(" ", 4000)

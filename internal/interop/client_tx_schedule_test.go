@@ -16,6 +16,9 @@ import (
 
 // ActiveMQ Classic schedules a message after it has stored the commit. If it finds too many repeats then,
 // it rejects the commit, yet the other messages arrive: those after the scheduled one with its next start.
+//
+// If Classic refuses a recurring schedule at the commit, the Client gives up on the consumed message. The transaction's
+// other messages still arrive, perhaps twice, or only after a restart. Ordinary delays are not affected.
 func TestTxWithScheduleThatFailsAfterCommit(t *testing.T) {
 	t.Parallel()
 	b := schedulingActiveMQ()

@@ -45,6 +45,8 @@ func (s service) takeTexts(t *testing.T, q node) (texts []string) {
 	return texts
 }
 
+// Transactions are tested on Artemis, Classic and Broker-J, and on no other broker. Where a broker's bug breaks the
+// exactly-once guarantee, some messages of a Transact can arrive despite ErrNotSent.
 func TestTxCommits(t *testing.T) {
 	on(t, func(t *testing.T, s *site) {
 		c, a, b := s.service(t), s.node(t, "a"), s.node(t, "b")

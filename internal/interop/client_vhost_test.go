@@ -72,6 +72,9 @@ func TestClientVirtualHostAtRabbitMQ(t *testing.T) {
 
 // On its first port the broker takes an unknown name for its default virtual host, and on its second
 // it refuses one.
+//
+// A virtual host in the URL works only if Broker-J's port keeps its default nameAlias. With such a URL, the broker may log a
+// failed attempt before Dial succeeds, unless ClientOptions.Peer is BrokerJ().
 func TestClientVirtualHostAtBrokerJ(t *testing.T) {
 	const configuration = `{
 		"name": "broker", "modelVersion": "8.0",

@@ -99,6 +99,8 @@ func (w *webSocket) readNumber(size int) (uint64, error) {
 }
 
 // Artemis ends the connection for a WebSocket frame of over 64 KiB. The Client gathers concurrent sends into one write.
+//
+// For TLS, dial a wss:// address, but do not change the Client's URL to amqps:// (untested).
 func TestClientSendsOverWebSocket(t *testing.T) {
 	on(t, func(t *testing.T, s *site) {
 		const senders, each = 50, 10

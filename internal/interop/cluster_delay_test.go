@@ -35,6 +35,9 @@ func newHopFields(id, correlation amqpjms.ID, mode amqpjms.DeliveryMode, due int
 
 // delayAcross sends delayed messages to one broker and receives them from the other (AMQ-8320). The
 // Client is at the first broker and the JMS application at the second, and each sends to the other.
+//
+// A delay does not restart when its message moves between the brokers of a cluster. The message keeps its JMSDeliveryTime,
+// ids and delivery mode.
 func delayAcross(t *testing.T, c cluster) {
 	first := c.dial(t, c.servers[0].hostPort)
 	goSide, jmsSide := first.service(t), startApp(t, c.dial(t, c.servers[1].hostPort).url())

@@ -67,6 +67,10 @@ func TestClusterRouter(t *testing.T) {
 }
 
 // TestClusterLongLedger runs the ledger on the clusters in which every broker serves clients.
+//
+// In a cluster, one group's messages can go to several consumers. On Artemis, that happens unless the brokers have grouping
+// handlers. In a Classic network, it happens unless all of the group's producers use one broker. After a failover, newer
+// messages overtake those on the dead broker.
 func TestClusterLongLedger(t *testing.T) {
 	t.Run("ART", func(t *testing.T) { ledgerAcrossFailover(t, startArtemisCluster(t), "classic") })
 	t.Run("AMQ", func(t *testing.T) { ledgerAcrossFailover(t, startClassicNetwork(t), "classic") })

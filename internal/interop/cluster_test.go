@@ -95,6 +95,9 @@ func startArtemisRouter(t *testing.T) cluster {
 }
 
 // startArtemisCluster starts two brokers that move messages to where the consumers are.
+//
+// Artemis does not redistribute messages that have a group, even dead letters, and a Client does not fail back. So a service
+// needs a consumer on every broker.
 func startArtemisCluster(t *testing.T) cluster {
 	a, b := strconv.Itoa(freePort(t)), strconv.Itoa(freePort(t))
 	servers := launchAll(t, artemisAs("MEMBER", a, b, t.TempDir()), artemisAs("MEMBER", b, a, t.TempDir()))
@@ -103,6 +106,8 @@ func startArtemisCluster(t *testing.T) cluster {
 }
 
 // startClassicNetwork starts two brokers with schedulers, and one duplex connector between them.
+//
+// While the bridge between two Classic brokers is down, Reply drops replies to the other side, and returns nil.
 func startClassicNetwork(t *testing.T) cluster {
 	a := embeddedActiveMQ(t, "defaults", "scheduler", "data="+t.TempDir())
 	b := embeddedActiveMQ(t, "defaults", "scheduler", "data="+t.TempDir(), "network="+portOf(a.openWire))

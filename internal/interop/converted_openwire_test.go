@@ -47,6 +47,16 @@ func waysToSendAnew(t *testing.T, s *site, v amqpjms.View, to node) map[string]f
 	}
 }
 
+// With each of Classic's transformers, View.Object returns a MapMessage or StreamMessage from Java as a map[string]any or
+// []any, and a plain Message arrives as a BytesMessage. Go reads a JMSXGroupSeq of -1 as unset if it comes from OpenWire or
+// through the jms transformer. OpenWire's setDeliveryDelay throws, so Java sets AMQ_SCHEDULED_DELAY, which on Classic needs
+// the scheduler. View.DeliveryTime cannot see that delay, and returns JMSTimestamp.
+//
+// Artemis gives an OpenWire message a new id, which View.MessageID returns, as Qpid JMS does, and keeps the sender's in
+// __HDR_MESSAGE_ID. Reply works if the request has a correlation id, unless the Client has MessageIDOnly, and also for a
+// temporary queue or topic. Otherwise it returns nil, but Spring's sendAndReceive and Camel's useMessageIDAsCorrelationID
+// find no match. The acceptor from artemis create has supportAdvisory=false, so an OpenWire responder never learns of a
+// temporary queue, and throws "Cannot publish to a deleted Destination".
 func TestConvertedFromOpenWire(t *testing.T) {
 	s := polyglotArtemis().site(t)
 	url := "openwire://" + s.hostPort

@@ -17,6 +17,9 @@ import (
 // These tests show what two settings of Classic's shipped activemq.xml do to a Client, and the remedies in the manual.
 
 // The subscriber handles nothing until the whole burst is at the broker, which drops the oldest messages of a backlog.
+//
+// Without the pendingMessageLimitStrategy, a slow subscriber's backlog takes up broker memory and disk, and blocks the
+// topic's senders once tempUsage is full.
 func TestShippedClassicDropsSubscribersBurst(t *testing.T) {
 	t.Parallel()
 	const burst = 3000
@@ -72,6 +75,14 @@ const shippedLimit = 10 << 20
 
 func textOfSize(n int) *amqpjms.Message { return amqpjms.NewText(strings.Repeat("x", n)) }
 
+// Classic's default wireFormat.maxFrameSize is 10 MiB since 5.19.9 and 6.2.8, and 100 MiB before. It includes headers and
+// properties. The broker does not announce it, so the first larger Send returns ErrOutcomeUnknown with amqp:decode-error. If
+// only the AMQP connector has a higher limit, one large message can block an OpenWire consumer.
+//
+// After it reconnects, the Client refuses messages of that size or more with ErrUnsendable, so that a handler's retry does
+// not drop the connection again. It forgets the size when the new connection ends, because the broker may have restarted
+// with a higher limit. It learns only sizes above 10 MiB. With a lower limit, a handler must check the size itself, or its
+// input is redelivered endlessly.
 func TestShippedClassicEndsConnectionForLargeMessage(t *testing.T) {
 	t.Parallel()
 	type send func(ctx context.Context, c service, p amqpjms.Producer, m *amqpjms.Message) error

@@ -218,6 +218,11 @@ func TestSendDelayedWithoutScheduler(t *testing.T) {
 }
 
 // Broker-J closes an anonymous link for one reply to a requester that has left.
+//
+// By default, Send returns nil on Artemis, ErrReleased on RabbitMQ, and on Classic an *amqp.Error whose description is the
+// reply's address. Broker-J closes the sender with amqp:not-found, and the other replies on that sender fail too, so a
+// responder sends one reply at a time there. On Classic, a responder that hands such a request back answers no other
+// request.
 func TestSendToRequesterThatLeft(t *testing.T) {
 	s := installedBrokerJ().site(t)
 	requester := s.temporaryQueue(t)

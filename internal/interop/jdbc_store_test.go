@@ -1,6 +1,6 @@
 //go:build interop
 
-// This file runs the section "JDBC store" of docs/classic.md on a Classic that stores its messages in embedded Derby.
+// This file runs the section "JDBC store" of docs/brokers/classic.md on a Classic that stores its messages in embedded Derby.
 
 package interop
 
@@ -99,6 +99,12 @@ func (s service) receiveThrough(t *testing.T, from amqpjms.Consumer, last string
 }
 
 // Message 2 of 4 is still failing when the service and the broker stop. Message 5 is sent after the restart.
+//
+// With a JDBC store, a restart of Classic loses a durable subscription's unfinished messages, or repeats finished ones, even
+// in ConsumeTx. With keepDurableSubsActive="false", a reconnect is enough. Setting Held, Handlers and any Batch to 1 is a
+// stopgap, but a failing message then blocks the rest. If a message expires while the service is down, a broker restart
+// loses earlier messages too. With a selector of over 250 characters, the Client logs "Failed to lookup subscription", and a
+// broker restart deletes the subscription.
 func TestJDBCStoreRestartDuringRetry(t *testing.T) {
 	t.Parallel()
 	c := classicOnDerby(t)
@@ -137,6 +143,9 @@ func TestJDBCStoreRestartDuringRetry(t *testing.T) {
 }
 
 // A new container has the database and the shared volume, but not the old data directory.
+//
+// To keep the delayed messages that Classic already has, stop the broker before moving its scheduler directory to the shared
+// volume.
 func TestJDBCStoreDelayInNewContainer(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {

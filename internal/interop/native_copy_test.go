@@ -13,7 +13,19 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestNativeCopiesProperties runs "Copying properties in Java" in docs/java-clients.md.
+// TestNativeCopiesProperties runs "Copying properties in Java" in docs/java.md.
+//
+// A trial that no test repeats found the following with the defaults of Camel 4.17, Quarkus 3.33 and Spring AMQP 4.2. One
+// NewText that is not sent as data stops all channels of a Quarkus application that expects a JsonObject, and spring-rabbit
+// rejects it. It also stops an @AmqpListener of spring-amqp-client, and is lost. On Classic, JSON for these readers must go
+// through a connector without the jms transformer. If Quarkus starts before its Artemis queue exists, it creates a topic,
+// and messages are lost. Non-JMS senders often set no message id, and over core or OpenWire on Artemis all parts of a Camel
+// split share one, so duplicates need an id in the data. Camel's header order-id is the property order_HYPHEN_id.
+// Request-reply with Camel works in both directions.
+//
+// If the properties are copied, every copy on Artemis has the original's id. Over OpenWire, a copy can keep the original's
+// delivery time, body kind and destination kinds, and reading its body in Go can then fail. The cause of AMQ139012 is the
+// JMS annotations, which this package and Qpid JMS add, but plain go-amqp does not.
 func TestNativeCopiesProperties(t *testing.T) {
 	t.Parallel()
 	t.Run("copying all properties loses our message", func(t *testing.T) {

@@ -76,6 +76,15 @@ func TestOldRabbitMQKeepsMessagesAcrossARestart(t *testing.T) {
 func TestOldRabbitMQGivesTextToEachReader(t *testing.T) { onOldRabbitMQ(t, textReachesEachReader) }
 
 // About one end of a session in 200 gets no answer.
+//
+// Without the plugin rabbitmq_amqp1_0, Dial fails on RabbitMQ 3 with "unexpected protocol version 0.9.1" (untested).
+// RabbitMQ 3 lacks every feature that RabbitMQ 4 lacks. In a name, only a slash is encoded. The broker does not always
+// confirm that a consumer has detached. The Client then reconnects a minute later, and OpenConsumer.Leave waits until its
+// deadline. A send to a full queue with reject-publish returns ErrOutcomeUnknown.
+//
+// Request is refused there even with a ReplyTo. Reply fails if an AMQP 0-9-1 requester's queue is exclusive, durable or
+// auto-delete. Instead, Send to Destination{Kind: Queue, Address: "/reply-queue/NAME"}, with the correlation id from
+// View.Answer. For a direct reply-to, Reply works, although the log says that the reply was dropped.
 func TestOldRabbitMQCanAlwaysBeDialed(t *testing.T) {
 	url := rabbitMQ3().urlAt("amqp", rabbitMQ3().start(t))
 	for range 1000 {
@@ -108,6 +117,8 @@ func TestOldRabbitMQKeepsToItsCredit(t *testing.T) {
 	})
 }
 
+// A stream of RabbitMQ 3 drops a message's properties and group, and changes its type and timestamp. The two amqp1_0.convert
+// settings keep the properties, and the rest must travel in the body.
 func TestOldRabbitMQResumesAStream(t *testing.T) {
 	s := rabbitMQ3().site(t)
 	stream := s.declareBy091(t, "stream")
@@ -132,6 +143,10 @@ func TestOldRabbitMQResumesAStream(t *testing.T) {
 	}
 }
 
+// On a quorum queue of RabbitMQ 3, UntilEmpty can fail after 15 s if messages arrive or are requeued while the job runs.
+// They stay queued for the next run. Even a trickle of new messages makes the job stop receiving, with or without
+// PreSettled, so such a job should end by Limit or its context. A classic queue keeps a group's order at a shutdown, whereas
+// a quorum queue may not.
 func TestOldRabbitMQEndsAJob(t *testing.T) {
 	onOldRabbitMQ(t, func(t *testing.T, s *site, q node) {
 		c := s.service(t)

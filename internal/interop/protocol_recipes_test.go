@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// This file follows the recipes of docs/other-protocols.md, and shows what goes wrong without them.
+// This file follows the recipes of docs/java.md#other-protocols, and shows what goes wrong without them.
 
 func (s protocolSite) artemisRecipes(t *testing.T) {
 	c := s.service(t)
@@ -186,6 +186,11 @@ func (c stompClient) expectReply(t *testing.T) {
 }
 
 // sendAnswer replies by Send, to a destination that it derives from the name of the reply-to.
+//
+// That serves a STOMP requester that cannot be changed. The responder takes the correlation id from View.Answer. On Artemis
+// it sends to the topic of that name, which reaches only requesters that subscribe without ANYCAST, and on RabbitMQ to the
+// queue whose name follows /queue/. Reply itself would return ErrNoReplyTo on Classic, which drops a reply-to without a
+// prefix, and on RabbitMQ it would log a warning and drop a reply to /queue/NAME.
 func sendAnswer(t *testing.T, c service, request amqpjms.View, to func(name string) amqpjms.Destination) {
 	a, err := request.Answer(amqpjms.CorrelationIDFirst)
 	require.NoError(t, err)

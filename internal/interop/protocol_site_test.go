@@ -20,7 +20,21 @@ type protocolSite struct {
 	jmsTransformer        string // host and port of Classic's second AMQP connector
 }
 
-// TestProtocols proves docs/other-protocols.md, and records testdata/other-protocols with RECORD=1.
+// TestProtocols proves docs/java.md#other-protocols, and records testdata/other-protocols with RECORD=1.
+//
+// On Classic, STOMP's /queue/timer is Queue.Named("timer"), and on Artemis a STOMP client sends to a queue with the header
+// destination-type:ANYCAST. The headers persistent, priority, correlation-id and reply-to arrive as JMS fields. So do
+// expires, JMSXGroupID and AMQ_SCHEDULED_DELAY on Artemis and Classic, and expiration on RabbitMQ, where app-id is the
+// group. Only Classic adds a message id, so a requester must set correlation-id. On RabbitMQ, a TextDataBody works as well
+// as Peer.TextAsData, Resend sends text from another product as data, and Forward keeps the body. A TextDataBody also works
+// on Artemis, and on Classic with the jms transformer, except for emoji. Before 5.18.6 and 6.1.4, Classic cannot convert
+// STOMP text with an emoji and no content-length (AMQ-8398).
+//
+// On RabbitMQ, Go receives MQTT's home/temp from a queue that is bound to amq.topic with the key home.temp. MQTT 5's expiry
+// interval arrives as the expiration on Artemis, but not on RabbitMQ, and Classic lacks MQTT 5. Reply answers an MQTT 5
+// request on RabbitMQ. On Artemis it returns ErrNoReplyTo, because the response topic arrives only as the property
+// mqtt.response.topic. A responder there replaces the slashes with dots, sends to that topic, and copies the property
+// mqtt.correlation.data to the reply.
 func TestProtocols(t *testing.T) {
 	for name, c := range map[string]struct {
 		start    func(*testing.T) protocolSite

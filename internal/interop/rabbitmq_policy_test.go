@@ -30,6 +30,8 @@ func TestVariationsOfRabbitMQsSettings(t *testing.T) {
 }
 
 // Without a delivery limit, a quorum queue puts returned messages at its back.
+//
+// With a delivery limit of -1, an interrupted replay reorders the queue too.
 func (c configured) testLiftedLimitKeepsOrder(t *testing.T) {
 	const total, beforeStop = 400, 10
 	var sent []string
@@ -66,6 +68,8 @@ func (c configured) testLiftedLimitKeepsOrder(t *testing.T) {
 	}
 }
 
+// A queue can have its own dead-letter exchange from a policy, or from the argument x-dead-letter-exchange. A dead letter
+// keeps its original routing key, unless dead-letter-routing-key replaces it, and the result must match a binding.
 func (c configured) testOwnDeadLetterExchange(t *testing.T) {
 	c.management.request(t, "PUT", "/exchanges/own", map[string]any{"type": "direct", "durable": true})
 	s, letters := c.service(t), c.queue(t, "letters")
@@ -102,6 +106,10 @@ func (c configured) testAnotherVirtualHost(t *testing.T) {
 	s.requireOnly(t, node{destination: amqpjms.Queue.Named("dead")}, "kept")
 }
 
+// The property that hash-header names must be a string, and each queue needs the manual's policy keys. Changing the
+// exchange's bindings moves groups to other queues, so empty the queues first. A broker restart can move groups too, unless
+// the broker uses Khepri, the default metadata store from 4.2. Without Khepri, stop the senders and empty the queues before
+// a planned restart.
 func (c configured) testConsistentHash(t *testing.T) {
 	const groups, each = 100, 3
 	c.server.shell(t, `RABBITMQ_ENABLED_PLUGINS_FILE=~/enabled_plugins rabbitmq-plugins --longnames --node interop@127.0.0.1 enable rabbitmq_consistent_hash_exchange`)
@@ -132,6 +140,9 @@ func (c configured) testConsistentHash(t *testing.T) {
 	}
 }
 
+// With at-least-once, a quorum queue delivers its waiting dead letters some minutes after the dead-letter queue is back.
+// Meanwhile they count toward the work queue's length limit. Newer dead letters can overtake them, so if their order
+// matters, stop the consumers until the waiting ones have arrived.
 func (c configured) testWaitingDeadLetters(t *testing.T) {
 	c.shortenIntervals(t)
 	q, dead := c.declareAsRecommended(t, "waiting", "quorum")

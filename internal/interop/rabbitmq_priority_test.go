@@ -12,8 +12,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// This proves default-priority in docs/rabbitmq.md. Each case sends its message to a queue that has two others, with
+// This proves default-priority in docs/brokers/rabbitmq.md. Each case sends its message to a queue that has two others, with
 // the priorities 1 and 6. It then resends the message to a second such queue, which Qpid JMS reads.
+//
+// A classic queue with x-max-priority treats a missing priority as 0, whereas JMS and View.Priority report 4. So the Client
+// and Editor.Append write the 4, as do Resend and Forward for a message from another product. go-amqp and Qpid JMS never
+// write a 4, so the Client's default messages overtake theirs.
 func TestDefaultPriorityAtRabbitMQ(t *testing.T) {
 	t.Parallel()
 	s := installedRabbitMQ().site(t)

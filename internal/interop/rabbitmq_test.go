@@ -19,6 +19,12 @@ import (
 
 // TestRabbitMQ runs the features and the census on two versions of RabbitMQ, from Debian packages, and the consumer
 // timeout on the newer one. See README.md.
+//
+// On RabbitMQ, Dial times out if IdleTimeout is below 2 s. A message over 16 MiB fails with ErrNotSent. A message that omits
+// durable is durable in 4.0 and 4.1, but not in 4.2 or 4.3. A Producer.UserID other than the connection's user ends the
+// session, and the send's outcome is unknown, although a user tagged impersonator may send any user id (untested). Request
+// needs 4.1, which is itself untested. From 4.4, a client whose product property contains "jms", such as Qpid JMS, cannot
+// send to topics, and the Client sends no product by default.
 func TestRabbitMQ(t *testing.T) {
 	versions := []broker{rabbitMQ("4.0", "trixie"), rabbitMQ("4.3", "sid")}
 	for _, b := range versions {

@@ -19,7 +19,20 @@ import (
 )
 
 // checkConsumerTimeout has one message fail for longer than the consumer timeout of a quorum queue, and then sends 20 more.
-// It runs without a remedy, and with each one of docs/rabbitmq.md.
+// It runs without a remedy, and with each one of docs/brokers/rabbitmq.md.
+//
+// The Client warns once per Consume call, and Status.Err is set while the message keeps failing. An operator can change the
+// timeout with the queue argument x-consumer-timeout, or the policy key consumer-timeout. A policy cannot exceed the
+// argument, and running consumers keep their old timeout.
+//
+// A consumer that keeps the timeout needs DeadLetter, and Attempts that end sooner. With the default Backoff and a fast
+// handler, 100 attempts take about 16 minutes, so a longer outage dead-letters good messages. If the attempts outlast the
+// timeout, the message stays in the queue, and each redelivery creates another dead letter.
+//
+// RabbitMQ also takes back healthy messages that are held past the timeout, such as the rest of the failing message's group.
+// They are then handled twice, and count toward Limit although they stay in the queue. If a handler outlasts the timeout,
+// its message is handled repeatedly even though the handler succeeds. Status.Err is then set only once the call has run for
+// HungAfter, so a shorter timeout needs a shorter HungAfter.
 func checkConsumerTimeout(t *testing.T, b broker) {
 	const timeout, later = 3 * time.Second, 20
 	lift := func(o *amqp.ReceiverOptions) {

@@ -20,6 +20,16 @@ func (a artemisAdmin) createQueue(fullName string, kind amqpjms.DestinationKind)
 }
 
 // A message passes through a send, a retry, a DeadLetter and a replay, each to a queue that is not named like its address.
+//
+// After a mix-up of Queue and Topic on Artemis, a send either fails with "does not exist", or returns nil and misses the
+// address's consumers. A consumer usually keeps logging "not configured for queue support" or "not configured for topic
+// support". To send to a multicast queue, pass its full name to Topic.Named.
+//
+// Unless auto-delete-queues is false, Artemis deletes a queue that it has created automatically about a minute after the
+// queue is empty and its last consumer has left. The next send creates it again. Artemis takes queue://x literally, unless
+// the acceptor's anycastPrefix says otherwise, and a,b is one name, not a list. A disabled queue drops messages even in a
+// transaction, so to suspend a queue, pause it or block its address. Inside WildFly, AMQP needs a remote-acceptor, and names
+// are jms.queue.NAME and jms.topic.NAME.
 func TestFullNamesReachTheirQueuesAtArtemis(t *testing.T) {
 	t.Parallel()
 	s := installedArtemis().site(t)

@@ -13,6 +13,16 @@ import (
 // ActiveMQ Classic puts the messages of a consumer that leaves behind those that have returned before, and
 // marks none of them. So a group stays in order only if the consumer has taken all of its returned
 // messages, and nothing tells the consumer how many there are. The receivers here are plain go-amqp.
+//
+// So a rolling restart on Classic can reorder groups even if the replicas stop gracefully and one at a time, and even with
+// transactions. No message is lost or marked as redelivered, and nothing is logged. A backlog of 900 messages is enough, and
+// slow handlers make it more likely. Classic moves a stopping replica's groups to other replicas. A stopping Client first
+// fetches the messages that were returned earlier, and then returns them all, but those that do not fit in its window stay
+// on the broker and overtake the others.
+//
+// A Held above the backlog, such as 6000 for 5,000 messages, prevents that, also when connections drop. The backlog must
+// then fit in memory, and one replica may get all the groups. A Held of 16 costs throughput, and makes reordering rare,
+// except in a ConsumeTx whose connection keeps dropping.
 func TestClassicPutsReturnedMessagesBehindEarlierOnes(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -12,6 +12,9 @@ import (
 )
 
 // A Client cannot declare a queue on RabbitMQ 3, so a message that it gives up on waits for an operator.
+//
+// If the source has a dead-letter exchange on RabbitMQ 3, the consumer can set NoSafetyCopy instead. That broker's own dead
+// letters may not show their origin, so a DeadLetter is better.
 func TestOldRabbitMQKeepsAMessageUntilItsSafetyQueueExists(t *testing.T) {
 	onOldRabbitMQ(t, func(t *testing.T, s *site, q node) {
 		admin, first, b := s.service(t), s.service(t), newPaymentBook(s.name)

@@ -25,6 +25,15 @@ import (
 const loginCheckedAfter = 11 * time.Second
 
 // TestPasswordChangesAtArtemis follows the advice of docs/connecting.md. Artemis checks the login of an open connection again.
+//
+// After a password change, Artemis refuses sends and new consumers with AMQ229031. A Client with Credentials reconnects at
+// the first refusal. Calls in flight can fail, and later calls and all consumers wait until Credentials returns a working
+// password. If a handler sends through the Client that delivered its message, these failures do not count toward Attempts.
+//
+// A Client with a pre-settled consumer or a non-durable subscriber keeps the old login, and its Status.Err stays nil unless
+// the consumer stalls. It cannot send to DeadLetter, which can stall the consumer, so the handler should Resend dead letters
+// with a second Client. Each send that fails or times out on that second Client counts toward the consumer's Attempts, so
+// leave Attempts at 0, or high enough to outlast the change.
 func TestPasswordChangesAtArtemis(t *testing.T) {
 	t.Parallel()
 	users := &userFiles{site: startSecured(t, artemis())}

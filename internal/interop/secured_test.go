@@ -16,6 +16,27 @@ import (
 )
 
 // TestSecured shows that the logins and rights of the manual work, and what a user sees if one is missing.
+//
+// Without uuid-namespace, the random names of Artemis's temporary queues match only a catch-all such as # (untested). If a
+// subscriber lacks createNonDurableQueue there, Consume keeps retrying, and only Status and the log say why. If a resource
+// limit sets max-sessions for the user, ClientOptions.Conn.MaxSessions must match it.
+//
+// A delay needs no further permission on Artemis or Broker-J. Transactions, DeadLetter and UntilEmpty need only permission
+// to send and consume, on every broker. A send that Broker-J's rules or a RabbitMQ topic permission forbid returns
+// ErrOutcomeUnknown. Before 6.4.1, Classic ignores needClientAuth=true on an amqp+nio+ssl connector, so that clients need no
+// certificate, but it obeys transport.needClientAuth=true.
+//
+// A missing permission shows as amqp:unauthorized-access, "does not have permission" or "is denied", or on Broker-J as
+// amqp:not-allowed. A missing destination shows as amqp:not-found, on Artemis with AMQ119002 or AMQ119010, or with
+// CREATE_ADDRESS if the user may not create it. Artemis keeps each subscription in a queue, so a subscriber needs
+// CREATE_NON_DURABLE_QUEUE or CREATE_DURABLE_QUEUE.
+//
+// Except on Broker-J, a rotated client certificate whose subject the broker does not know counts as refused credentials, so
+// the Client stops permanently. The new subject must be registered first. Artemis must also keep the old subject until the
+// services have restarted, or their sends fail. If Artemis or Classic forbids a reply because its requester has left and the
+// responder may not create temporary destinations, the Client retries the request for about 43 s, and then gives up on it. A
+// few hundred such requests can delay the others by 30 s. Artemis's uuid-namespace setting prevents that, and no fix is
+// known for Classic.
 func TestSecured(t *testing.T) {
 	t.Parallel()
 	all := []broker{activeMQ(), artemis(), brokerJ(), installedRabbitMQ()}

@@ -225,6 +225,10 @@ func (s *site) selectsReply(t *testing.T, d *diff, i int, v any) {
 }
 
 // The error for a name with a hyphen says how to select on the annotation in which Artemis names a dead letter's queue.
+//
+// AnySelector allows these extensions. Artemis reads "m.x-opt-ORIG-QUEUE" as an annotation, and hyphenated_props:site-name
+// as a property. Artemis, Classic and Broker-J all support n % 2 = 1 and JMSExpiration = 0, but Artemis does not support the
+// latter on topics.
 func TestSelectorOnAnAnnotationAtArtemis(t *testing.T) {
 	t.Parallel()
 	s := installedArtemis().site(t)

@@ -13,7 +13,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestTakeover runs "Taking over a durable subscription" in docs/from-jms.md, and the mistakes that it warns of.
+// TestTakeover runs "Taking over a durable subscription" in docs/java.md, and the mistakes that it warns of.
+//
+// A queue that is consumed as TOPIC::QUEUE keeps its selector. Replicas can share it if ClientOptions.ClientID is unset, but
+// noLocal needs Java's id. With Subscription instead, Artemis silently makes a new queue if the subscription name or client
+// id has a dot, or if there is no id. Java's client also rewrites some selectors, such as JMSXGroupID IS NULL, so Artemis
+// takes the original text for a changed selector and deletes the backlog, and does so again at a switch back to Java. After
+// a mistyped name, the extra queue gets only new messages while the old one keeps filling, and the old one later delivers
+// those messages again.
 func TestTakeover(t *testing.T) {
 	t.Parallel()
 	art, classic, bj := polyglotArtemis(), activeMQ(), installedBrokerJ()

@@ -22,6 +22,28 @@ import (
 )
 
 // This test needs Artemis 2.31 or later. INTEROP_OLD=artemis-2.31.2 selects that release.
+//
+// With default-group-rebalance-pause-dispatch, a new replica makes an Artemis queue stop silently until the next send, and
+// one failing message stops every group, so leave that setting false. With fewer consumers than
+// default-consumers-before-dispatch, a queue looks empty, so leave that at 0.
+//
+// A redelivery-delay also delays the healthy messages that a consumer releases, which reorders their groups, or a whole
+// exclusive queue. The Client's shutdown does not avoid that if Artemis is older than 2.31, if the consumer has a Key, or if
+// a sender sets the group in an application property. Nor does a job with Limit, UntilEmpty or a deadline that ends while a
+// message is still failing, nor Workers, nor a ConsumeTx whose commit fails. With persist-delivery-count-before-delivery, or
+// a durable queue on activemq.notifications, a shutdown reorders groups mostly if several consumers of one Client stop
+// together. Even without those settings, another connection that keeps dropping can make a shutdown reorder groups.
+//
+// An address starts to page at its max-size-bytes, or at global-max-size, if its address-full-policy is PAGE, which is the
+// default. At that moment Artemis sometimes reorders a SendAll. One Send at a time, or Transact to a single destination,
+// keeps the order.
+//
+// These are Artemis's symptoms. "Incorrect Routing Type" means that the name is of the other kind, queue or topic. "filter
+// mismatch", AMQ229082 and AMQ229083 mean that a consumer's selector, topic or NoLocal conflicts with an existing queue. The
+// broker logs AMQ224127 if a busy or failing group blocks the queue, which leaves other replicas idle. It logs AMQ222148 or
+// AMQ222289 if a dead letter is lost, because its dead-letter address has no queue, or because of
+// auto-create-dead-letter-resources. A slow-consumer-policy of KILL shows as a repeated "connection lost". With
+// default-group-rebalance, the queue can stop delivering when a replica joins.
 func TestTunedArtemis(t *testing.T) {
 	t.Parallel()
 	c := artemis().withXML(t, "ConfiguredArtemis", "tuned-artemis.xml", []string{recommended(t, "artemis.md")})

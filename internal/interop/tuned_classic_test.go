@@ -25,6 +25,16 @@ func tunedClassic(t *testing.T, blocks ...string) configured {
 	return activeMQ().withXML(t, "ConfiguredActiveMQ", "tuned-classic.xml", append(blocks, connector))
 }
 
+// With a memoryLimit, which is often 1mb, a backlog of a few megabytes reorders a SendAll. One large failing message can
+// then silently stop every replica, and a full DeadLetter queue blocks copies.
+//
+// Once Classic's store reaches storeUsage, groups stay blocked even after a reconnect, while Status.Err can be nil.
+// Consuming with a second Client helps only until that Client gives up on a message, which blocks its connection too.
+//
+// These are Classic's symptoms. "Receiver forcably closed" means that it has deleted a slow subscriber's backlog. It logs
+// "cursor blocked" or "Usage Manager" if a queue has a memoryLimit, or if backlogs fill its memory, and consumers then get
+// nothing. A full store, or a handler's message above a lowered size limit, shows as a repeated "connection lost". With a
+// redeliveryPlugin, "message given up" repeats.
 func TestTunedClassic(t *testing.T) {
 	t.Parallel()
 	c := tunedClassic(t)

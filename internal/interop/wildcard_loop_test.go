@@ -18,6 +18,8 @@ type loopCase struct {
 	subscribes, comesBack      bool
 }
 
+// While the consumer keeps its own dead letter, that letter's group waits. Once such letters fill the prefetch window, the
+// whole consumer waits. The Client knows only the brokers' default syntax for wildcards, with # or > last, and no diverts.
 func TestWildcardConsumerKeepsItsOwnLetter(t *testing.T) {
 	t.Parallel()
 	common := []loopCase{

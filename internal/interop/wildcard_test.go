@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// This file runs the usual case of docs/wildcards.md: a subscriber that reads each message's topic.
+// This file runs the usual case of docs/services.md#wildcards: a subscriber that reads each message's topic.
 
 // scoped makes a name of the manual unique to the site, so that its wildcards match no other test's destinations. It
 // also turns # into the broker's word for the rest of a name.
@@ -60,6 +60,9 @@ func originalDestination(letter amqpjms.View) amqpjms.Opt[string] {
 	return must(letter.Property("DeadLetterOriginalDestination").Text())
 }
 
+// If a non-JMS sender omits the to field, View.Destination returns the name that you consume. RabbitMQ still gives the topic
+// in the annotation x-routing-key. Behind a virtual topic of Classic, View.Destination also often returns the consumer's
+// queue instead of the topic.
 func TestWildcardMessageWithoutTo(t *testing.T) {
 	t.Parallel()
 	on(t, func(t *testing.T, s *site) {

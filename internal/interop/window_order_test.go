@@ -73,6 +73,10 @@ func TestWindowKeepsOrderOfSending(t *testing.T) {
 
 // ActiveMQ Classic does not mark the messages that a replica releases. Another that has run for long
 // takes over their groups, and must not return only some of them.
+//
+// On Classic or a quorum queue, a group can be reordered if a consumer crashes or loses its connection while an earlier
+// consumer's messages are being redelivered. A small Held, such as 16, usually makes that rare, but turns off the protection
+// from crashes, and ConsumeTx on Classic can need a large Held.
 func TestWindowKeepsOrderAfterTakeover(t *testing.T) {
 	const inherited, own = 256, 344
 	for _, interruption := range []string{"stop", "cut"} {

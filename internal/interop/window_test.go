@@ -20,6 +20,14 @@ import (
 const prefetchTime = 50 * time.Millisecond
 
 // A quorum queue counts each return of a prefetched message, and gives it up after 20.
+//
+// Before RabbitMQ 4.3, a quorum queue counts a graceful shutdown as a delivery of each returned message. After 21 restarts
+// with failing handlers, even good messages therefore leave the queue, and are among the safety copies or the policy's dead
+// letters. On those versions, a stop can also reorder a group if one of its messages has had 16 or more deliveries.
+//
+// Quorum queues before RabbitMQ 4.3 count even a graceful shutdown as a delivery, although DeliveryCount does not show it.
+// Classic counts one only for a durable subscriber, and Artemis and Broker-J never do. Artemis counts only some dropped
+// connections.
 func TestWindowCleanRestartsLoseNothing(t *testing.T) {
 	for _, c := range []struct {
 		name     string

@@ -50,6 +50,10 @@ func deadList(s streams, args []string) int {
 const letterTime = "2006-01-02T15:04:05.000Z"
 
 // letterLine returns a letter's id, followed by what is known of it.
+//
+// The line starts with the letter's id, and omits what the letter does not say. It has origin if a replay would use another
+// name than source, and the start of the body if that is text. Ids and sources are percent-encoded where a shell could
+// misread them, and a letter without a message id gets one that starts with hash:. In JSON, what is unknown is null.
 func letterLine(l amqpjms.Letter) []byte {
 	line := []byte(letterID(l))
 	if !l.Time.IsZero() {

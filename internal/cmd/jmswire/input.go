@@ -43,6 +43,9 @@ const (
 )
 
 // A reading says how files are read.
+//
+// If every line is a complete message, each is read separately, unless -lines says otherwise. Text that fits no form is read
+// as hex, and incomplete or ambiguous input is an error. An xxd dump is safest, with all rows and no network packet headers.
 type reading struct {
 	form   pasted.Form
 	layout layout

@@ -51,6 +51,9 @@ func inspect(s streams, args []string) int {
 }
 
 // A printer prints messages for inspect and browse.
+//
+// An invalid message produces one line on standard error, and the other messages are still printed. If only its body is
+// invalid, the rest of it is printed too. Control characters are escaped in all output.
 type printer struct {
 	streams
 	asJSON    bool

@@ -8,6 +8,9 @@ import (
 )
 
 // A redactor hides passwords, as errors repeat an argument that is in the wrong place.
+//
+// If an error quotes a misplaced argument, it hides the password in a URL, in USER:PASSWORD@HOST, or in a setting such as
+// --password=… or password: ….
 type redactor struct {
 	io.Writer
 	rules []redaction

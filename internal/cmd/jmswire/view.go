@@ -152,6 +152,11 @@ func writeProblems(w io.Writer, problems []amqpjms.Problem) {
 
 // showJSON returns the JSON output: JMS's fields by name, JMS's properties under "special", and the
 // rest under lower-case keys.
+//
+// The member special has the JMS-defined properties, and propertiesAsString and propertiesAsLong have the others as those
+// getters return them. input has the file, and the line if the file is read line by line; for browse, file has the queue and
+// the message number. Timestamps are milliseconds since 1970. A float is a string as Java prints it, with its bits, a map is
+// an array of pairs, and a destination has a kind and a name. An unreadable value is {"t": "error", "message": reason}.
 func showJSON(v view) []byte {
 	m, j := v.raw, v.jms
 	var o object
