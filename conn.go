@@ -15,6 +15,8 @@ import (
 //
 // go-amqp also ends a link on a map of over 32,768 entries or a list of over 65,536, from version 1.7.0. It panics on a map
 // whose key is a described map, array or binary too. [Check] reports all of these.
+//
+// go-amqp's limit of 65,536 elements applies to an array too.
 type CharRewriter struct {
 	// Decimals also turns decimal32, decimal64 and decimal128 into uint, ulong and uuid, with
 	// meaningless values. Set it before Wrap.

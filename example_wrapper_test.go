@@ -47,6 +47,8 @@ func Subscribe(ctx context.Context, c *amqpjms.Client, from amqpjms.Consumer, o 
 
 // Retry is a Nack that keeps the message in this process. It comes out of the channel again after
 // ConsumeOptions.Backoff, and the broker counts no failed delivery.
+//
+// The message blocks its group until it succeeds or the subscription ends.
 func (d Delivery) Retry() { d.end(errors.New("the subscriber has asked for a retry")) }
 
 // CreateSubscription creates a durable subscription without consuming from it.
@@ -68,6 +70,8 @@ func CreateSubscription(ctx context.Context, c *amqpjms.Client, from amqpjms.Con
 // Such a library should not let users receive several messages in one transaction, although JMS allows it, because with the
 // Client a dropped connection can commit half of it. View.Payload converts text from its charset to UTF-8, while Body().Data
 // has the original bytes, and BytesBody adds a content type.
+//
+// Ack returns before the broker is told. To count finished messages, use ConsumeOptions.Settled.
 func Example_wrapper() {
 	broker := amqpjmstest.NewBroker()
 	defer broker.Close()

@@ -15,6 +15,9 @@ import (
 //     holds up its group or the window.
 //  3. A dead-letter or safety copy that has failed for stallLimit is a stall, whatever else finishes.
 //
+// A lone failing message is excused because it is probably a poison message. A failing copy is never excused, because the
+// next poison message will be stuck too.
+//
 // A failureLog (workers_failurelog.go) remembers the facts across redeliveries and links.
 
 const stallLimit = 30 * time.Second

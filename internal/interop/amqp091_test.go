@@ -31,6 +31,10 @@ import (
 // Its reply-to is a queue name, so Reply works, and direct reply-to works on 4.2 and 4.3, but not on 4.0. A Request to a
 // 0-9-1 responder can time out if its id is a ulong, a binary, over 255 bytes, or a string that starts with urn:uuid:, so it
 // should keep the default id.
+//
+// Watermill's default marshaler keeps refusing a message with those numeric headers, unless a wrapper drops all headers that
+// are not strings. Reply drops a reply to Spring AMQP's reply-to EXCHANGE/KEY, but a responder can Send it to the topic
+// /exchanges/EXCHANGE/KEY instead. No test runs either workaround.
 func amqp091Features() []feature {
 	fs := []feature{
 		{name: "AMQP 0-9-1 asks with its own queue, Go replies", run: func(t *testing.T, s *site) (d diff) {

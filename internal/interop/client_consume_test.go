@@ -90,6 +90,8 @@ func TestClientAtSessionLimit(t *testing.T) {
 	assert.EqualValues(t, 1, in.expect(t, "after").attaches.Load())
 }
 
+// A service that changes its client id must attach the new subscription before it unsubscribes the old one. Otherwise the
+// messages that are published in between are lost.
 func TestClientKeepsSubscriptionUntilUnsubscribe(t *testing.T) {
 	on(t, func(t *testing.T, s *site) {
 		topic, from := s.durable(t)
@@ -159,6 +161,8 @@ func onSources(t *testing.T, test func(t *testing.T, s *site, to node, from amqp
 	})
 }
 
+// By default, a Qpid JMS consumer prefetches up to 1,000 messages, even if it never calls receive. A Go service that shares
+// its queue or subscription gets those messages only once that idle consumer is closed.
 func TestClientSharesSubscription(t *testing.T) {
 	for _, durable := range []bool{false, true} {
 		t.Run(fmt.Sprint("durable=", durable), func(t *testing.T) {

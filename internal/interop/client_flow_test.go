@@ -96,6 +96,10 @@ func (f *flood) stop(t *testing.T) {
 //
 // Plain go-amqp reports a full queue as "credit limit exceeded", but can also say that just because its context has ended.
 // If amqp:resource-limit-exceeded comes with "local-idle-timeout expired", the cause is an idle timeout, not a full broker.
+//
+// Timeouts need not mean a full queue. After a quorum queue's node was killed, RabbitMQ 4.2.5 can forget a session that had
+// just begun to send. Every dead letter to that queue then times out, as does every send, until the program dials a new
+// Client.
 func TestClientWaitsForFullQueue(t *testing.T) {
 	on(t, func(t *testing.T, s *site) {
 		c, q := s.distantService(t), s.queue(t, "block."+s.name)

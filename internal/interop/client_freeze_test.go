@@ -60,6 +60,8 @@ func (c caller) callAfter(t *testing.T, freeze time.Duration, call string) strin
 // If DialContext returns a type that has a SyscallConn method but ignores read deadlines, a silence of IdleTimeout looks
 // like a freeze. The next call then waits 200 ms, and fails if its context ends sooner. That type can embed a net.Conn
 // instead of a *net.TCPConn, or IdleTimeout can be -1. With either workaround, the first call after a real freeze can fail.
+//
+// A program should keep one Client across freezes, because a call that finds the connection dropped waits for a new one.
 func TestClientCallsAfterFreeze(t *testing.T) {
 	const processes, freezes, idle, freeze = 20, 6, 3 * time.Second, 4 * time.Second
 	program := buildProgram(t, "caller")

@@ -25,6 +25,10 @@ import (
 // full. Once the broker has room, the copies that are due go ahead of new messages, but may wait for a running handler. If
 // its link ends, a pre-settled consumer or non-durable subscriber can lose its waiting dead letters. Classic's
 // sendFailIfNoSpaceAfterTimeout can then discard even a copy that was already sent, so it should stay unset.
+//
+// A nearly full disk also blocks senders, even if the queues are empty. Artemis then logs "Disk Full", and its limit is
+// max-disk-usage. Broker-J logs VHT-1006, and its limit is store.filesystem.maxUsagePercent. RabbitMQ logs "disk resource
+// limit alarm", and its limit is disk_free_limit.
 func TestClientDrainsFullBroker(t *testing.T) {
 	t.Parallel()
 	var running sync.WaitGroup

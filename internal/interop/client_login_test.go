@@ -33,7 +33,8 @@ func startBrokerJWith(t *testing.T, port string, configuration []byte) {
 // Broker-J offers PLAIN only over TLS, and go-amqp lacks SCRAM, so plain amqp.Dial fails with "no supported auth mechanism".
 // The ways out are amqps:// and the Client. SCRAM needs a user and password in printable ASCII, has no channel binding, and
 // does not encrypt messages. With amqp.saslMechanisms=SCRAM-SHA-256,PLAIN, the Client can use either mechanism, and prefers
-// SCRAM. Without that option or TLS, anyone who impersonates the broker can obtain the password by offering PLAIN.
+// SCRAM. Without TLS, anyone who impersonates the broker can obtain the password by offering PLAIN, unless
+// amqp.saslMechanisms excludes PLAIN.
 func TestClientLogsInWithSCRAMAtBrokerJ(t *testing.T) {
 	const configuration = `{
 		"name": "broker", "modelVersion": "8.0",

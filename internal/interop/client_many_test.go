@@ -38,6 +38,9 @@ func (s service) requireEmpty(t *testing.T, q node) {
 }
 
 // The ledger's calls are short. This one is interrupted while it still has messages to start.
+//
+// The Client has no pre-settled (fire-and-forget) sends. A program can use SendAll with the mode NonPersistent instead, or
+// send pre-settled messages with go-amqp on its own connection.
 func TestSendAllInterrupted(t *testing.T) {
 	run := func(name string, interrupt func(proxy *faultProxy, cancel func())) {
 		t.Run(name, func(t *testing.T) {

@@ -79,6 +79,12 @@ func TestClientRequests(t *testing.T) {
 // JMSRedelivered nor JMSXDeliveryCount. Unlike Spring, Reply copies the request's mode and priority. Spring's
 // MappingJackson2MessageConverter takes the class from the property that setTypeIdPropertyName names, and by default sends
 // bytes.
+//
+// Spring Boot sets sessionTransacted by default. That needs no counterpart if the handler sends no messages, because the
+// Client accepts a message only after its handler has succeeded. ConsumeTx replaces a transacted session that receives and
+// sends, and Spring's JmsTransactionManager; without it, each retry sends again. Its handler returns nil for commit, and an
+// error for rollback. Transact replaces a session that only sends. Permanent or Attempts, with DeadLetter and Backoff,
+// replace an ErrorHandler and the redelivery policy.
 func TestClientWithJava(t *testing.T) {
 	qpid := func(s *site) string { return s.url() }
 	a := startApp(t, qpid(activeMQ().site(t)))

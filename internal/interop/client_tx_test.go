@@ -47,6 +47,9 @@ func (s service) takeTexts(t *testing.T, q node) (texts []string) {
 
 // Transactions are tested on Artemis, Classic and Broker-J, and on no other broker. Where a broker's bug breaks the
 // exactly-once guarantee, some messages of a Transact can arrive despite ErrNotSent.
+//
+// After ErrOutcomeUnknown, either all messages of a Transact have arrived or none, except where a broker's bug or a router
+// breaks that guarantee.
 func TestTxCommits(t *testing.T) {
 	on(t, func(t *testing.T, s *site) {
 		c, a, b := s.service(t), s.node(t, "a"), s.node(t, "b")

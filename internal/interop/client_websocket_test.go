@@ -101,6 +101,10 @@ func (w *webSocket) readNumber(size int) (uint64, error) {
 // Artemis ends the connection for a WebSocket frame of over 64 KiB. The Client gathers concurrent sends into one write.
 //
 // For TLS, dial a wss:// address, but do not change the Client's URL to amqps:// (untested).
+//
+// With github.com/coder/websocket, which no test runs, DialContext calls websocket.Dial with "ws://"+address and the
+// subprotocol amqp, and returns websocket.NetConn(context.Background(), ws, websocket.MessageBinary). Passing the dial's own
+// context to NetConn would end the connection at once.
 func TestClientSendsOverWebSocket(t *testing.T) {
 	on(t, func(t *testing.T, s *site) {
 		const senders, each = 50, 10

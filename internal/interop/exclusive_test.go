@@ -137,6 +137,9 @@ func (s service) awaitConsumer(t *testing.T, what string, met func(amqpjms.Consu
 
 // startActiveAndStandby starts two replicas of an exclusive queue. The active one handles message 1 before the
 // standby starts, so that the broker has chosen it. Only the active one's attempts can fail.
+//
+// Broker-J refuses the standby instead of letting it wait. The standby keeps retrying, so its Status.Err is set although
+// nothing is wrong.
 func (c *client) startActiveAndStandby(t *testing.T, q node, o amqpjms.ConsumeOptions, l *replicaLog, fails func(n int) bool) (active service, stop func()) {
 	t.Helper()
 	from := q.consumer()

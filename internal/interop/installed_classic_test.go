@@ -83,6 +83,9 @@ func textOfSize(n int) *amqpjms.Message { return amqpjms.NewText(strings.Repeat(
 // not drop the connection again. It forgets the size when the new connection ends, because the broker may have restarted
 // with a higher limit. It learns only sizes above 10 MiB. With a lower limit, a handler must check the size itself, or its
 // input is redelivered endlessly.
+//
+// On Classic, amqp:decode-error can also mean that a message has nested values. With the jms transformer, the broker
+// disconnects the sender of a map whose nested list or map holds a time or bytes.
 func TestShippedClassicEndsConnectionForLargeMessage(t *testing.T) {
 	t.Parallel()
 	type send func(ctx context.Context, c service, p amqpjms.Producer, m *amqpjms.Message) error

@@ -182,6 +182,8 @@ func TestSendToFullAddress(t *testing.T) {
 	t.Fatal("the address took every message")
 }
 
+// A send can fail with amqp:not-found although its destination exists. On Artemis, the sender may have mixed up a queue and
+// a topic. With plain amqp.Dial, which ignores the URL's path, it may be in the wrong virtual host.
 func TestSendToMissingQueue(t *testing.T) {
 	on(t, func(t *testing.T, s *site) {
 		var remote *amqp.Error

@@ -23,6 +23,8 @@ import (
 // network failure or a frozen process.
 //
 // Until they notice, all brokers but RabbitMQ also refuse a new Client with the same client id.
+//
+// The Client works behind HAProxy and nginx with their usual idle timeouts, and across their reloads.
 func TestBrokersKeepLostConnectionUntilTheyNotice(t *testing.T) {
 	t.Parallel()
 	on(t, func(t *testing.T, s *site) {

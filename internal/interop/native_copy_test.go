@@ -26,6 +26,9 @@ import (
 // If the properties are copied, every copy on Artemis has the original's id. Over OpenWire, a copy can keep the original's
 // delivery time, body kind and destination kinds, and reading its body in Go can then fail. The cause of AMQ139012 is the
 // JMS annotations, which this package and Qpid JMS add, but plain go-amqp does not.
+//
+// In the trial with Camel 4.17, correlating a reply by the request's message id needed a workaround only over Artemis's core
+// protocol or OpenWire.
 func TestNativeCopiesProperties(t *testing.T) {
 	t.Parallel()
 	t.Run("copying all properties loses our message", func(t *testing.T) {

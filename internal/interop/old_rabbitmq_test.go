@@ -119,6 +119,10 @@ func TestOldRabbitMQKeepsToItsCredit(t *testing.T) {
 
 // A stream of RabbitMQ 3 drops a message's properties and group, and changes its type and timestamp. The two amqp1_0.convert
 // settings keep the properties, and the rest must travel in the body.
+//
+// Those settings are amqp1_0.convert_amqp091_headers_to_app_props and amqp1_0.convert_app_props_to_amqp091_headers, both set
+// to true in rabbitmq.conf. They also keep the headers of AMQP 0-9-1 senders that are strings or integers. No test sets
+// them.
 func TestOldRabbitMQResumesAStream(t *testing.T) {
 	s := rabbitMQ3().site(t)
 	stream := s.declareBy091(t, "stream")
@@ -190,6 +194,8 @@ func TestOldRabbitMQEndsNoJobWithAMessageLeft(t *testing.T) {
 }
 
 // Check names a part, and the Client warns of it, exactly if a queue of 3.13 fails on it.
+//
+// On RabbitMQ 3, a full queue with reject-publish closes the connection, so such a queue needs its own Client.
 func TestOldRabbitMQFailsOnWhatCheckNames(t *testing.T) {
 	long := strings.Repeat("x", 256)
 	onOldRabbitMQ(t, func(t *testing.T, s *site, q node) {

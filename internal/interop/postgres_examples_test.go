@@ -20,6 +20,8 @@ import (
 type sqlDriver struct{ path, version, name string }
 
 // databaseExamples are the programs of example_database_test.go, and the tables that their comments show.
+//
+// Even a graceful shutdown of the outbox relay can repeat up to 1,000 rows, each with a new message id.
 type databaseExamples struct{ relay, sink, tables string }
 
 // buildDatabaseExamples compiles the examples as pkg.go.dev shows them, in a module of their own. It adds the driver,

@@ -143,6 +143,9 @@ func (c configured) testConsistentHash(t *testing.T) {
 // With at-least-once, a quorum queue delivers its waiting dead letters some minutes after the dead-letter queue is back.
 // Meanwhile they count toward the work queue's length limit. Newer dead letters can overtake them, so if their order
 // matters, stop the consumers until the waiting ones have arrived.
+//
+// The queue deletes its waiting dead letters if its policy is cleared, even for a moment, or if a policy that lacks
+// at-least-once or reject-publish takes over.
 func (c configured) testWaitingDeadLetters(t *testing.T) {
 	c.shortenIntervals(t)
 	q, dead := c.declareAsRecommended(t, "waiting", "quorum")

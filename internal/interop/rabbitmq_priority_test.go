@@ -18,6 +18,9 @@ import (
 // A classic queue with x-max-priority treats a missing priority as 0, whereas JMS and View.Priority report 4. So the Client
 // and Editor.Append write the 4, as do Resend and Forward for a message from another product. go-amqp and Qpid JMS never
 // write a 4, so the Client's default messages overtake theirs.
+//
+// If x-max-priority is 4 or less, the default is already the queue's highest priority, so ordinary messages for such a queue
+// need a Producer.Priority of 0.
 func TestDefaultPriorityAtRabbitMQ(t *testing.T) {
 	t.Parallel()
 	s := installedRabbitMQ().site(t)

@@ -25,6 +25,10 @@ import (
 // session, and the send's outcome is unknown, although a user tagged impersonator may send any user id (untested). Request
 // needs 4.1, which is itself untested. From 4.4, a client whose product property contains "jms", such as Qpid JMS, cannot
 // send to topics, and the Client sends no product by default.
+//
+// After a quorum queue's node was killed, RabbitMQ 4.2.5 can forget a session that had just begun to send. Every send or
+// dead letter to that queue then times out. No accepted message is lost. The workaround is to dial a new Client, and to
+// repeat the failed sends with the same ids.
 func TestRabbitMQ(t *testing.T) {
 	versions := []broker{rabbitMQ("4.0", "trixie"), rabbitMQ("4.3", "sid")}
 	for _, b := range versions {

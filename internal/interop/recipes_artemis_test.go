@@ -30,6 +30,9 @@ func (a artemisAdmin) createQueue(fullName string, kind amqpjms.DestinationKind)
 // the acceptor's anycastPrefix says otherwise, and a,b is one name, not a list. A disabled queue drops messages even in a
 // transaction, so to suspend a queue, pause it or block its address. Inside WildFly, AMQP needs a remote-acceptor, and names
 // are jms.queue.NAME and jms.topic.NAME.
+//
+// NoLocal on a topic's full name can make Artemis disconnect the whole Client again and again, so such a consumer needs its
+// own Client.
 func TestFullNamesReachTheirQueuesAtArtemis(t *testing.T) {
 	t.Parallel()
 	s := installedArtemis().site(t)

@@ -35,6 +35,9 @@ func tunedClassic(t *testing.T, blocks ...string) configured {
 // "cursor blocked" or "Usage Manager" if a queue has a memoryLimit, or if backlogs fill its memory, and consumers then get
 // nothing. A full store, or a handler's message above a lowered size limit, shows as a repeated "connection lost". With a
 // redeliveryPlugin, "message given up" repeats.
+//
+// With abortConnection="true" on its abortSlowConsumerStrategy or abortSlowAckConsumerStrategy, Classic drops a slow
+// consumer's connection, instead of deleting its durable subscription.
 func TestTunedClassic(t *testing.T) {
 	t.Parallel()
 	c := tunedClassic(t)

@@ -3,7 +3,7 @@
 
 // A test of the program that opens docs/services.md.
 
-package amqpjms_test
+package doccheck
 
 import (
 	"context"
@@ -29,13 +29,19 @@ func TestCompleteServiceRunsAsPrinted(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds a program")
 	}
-	broker, client := startBroker(t)
+	t.Chdir(root)
+	broker := amqpjmstest.NewBroker()
+	t.Cleanup(broker.Close)
+	client, err := amqpjms.Dial(t.Context(), "amqp://test", broker.Options())
+	require.NoError(t, err)
+	t.Cleanup(func() { client.Close(context.Background()) })
 	orders, invoices := amqpjms.Queue.Named("orders"), amqpjms.Queue.Named("invoices")
 	notText, err := amqpjms.MapBody(map[string]any{"article": "plums"})
 	require.NoError(t, err)
 	_, err = client.Send(t.Context(), amqpjms.Producer{Destination: orders}, &amqpjms.Message{Body: notText})
 	require.NoError(t, err)
-	sendTexts(client, orders, "3 apples")
+	_, err = client.Send(t.Context(), amqpjms.Producer{Destination: orders}, amqpjms.NewText("3 apples"))
+	require.NoError(t, err)
 
 	health := listenOnLoopback(t)
 	require.NoError(t, health.Close()) // frees the port for the program
