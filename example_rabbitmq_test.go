@@ -142,7 +142,7 @@ func ExampleClient_Send_rabbitMQDelay() {
 	defer cancel()
 	peer := amqpjms.RabbitMQ()
 	peer.Delay = amqpjms.DelayAbsolute
-	peer.TemporaryQueues = true // for Request, since this Peer replaces the detected one
+	peer.TextAsData = true // as without a Peer, so that clients of other protocols can read the text
 	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", &amqpjms.ClientOptions{Peer: peer})
 	if err != nil {
 		log.Fatal(err)
