@@ -1,9 +1,13 @@
 package amqpjms
 
 import (
+	"errors"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms/internal/wildcard"
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
@@ -390,3 +394,289 @@ func (p *Peer) reordersWhenFull() bool { return p.Product == productActiveMQ }
 //
 // The Client does not renew the lock of a Service Bus session (untested), just as it does not renew a message's lock.
 func (p *Peer) needsSessionFilter() bool { return p.Product == productServiceBus }
+
+// The code below holds what is known of the products' refusals, beyond peer_products.go.
+
+// releasesBeforeDetach reports whether the peer releases a message before it detaches the link because of it.
+// See incoming_link_transfer in rabbit_amqp_session.erl of RabbitMQ 4.0 to 4.3.
+func (p *Peer) releasesBeforeDetach() bool { return p.Product == productRabbitMQ }
+
+// mayDeleteRejected reports whether the peer's default settings can delete a message that a consumer of from rejects.
+//
+// Classic's ActiveMQ.DLQ takes only persistent messages, and each of them only once. So it misses those that another
+// consumer has also got and rejected, and those that come from a dead-letter queue.
+func (p *Peer) mayDeleteRejected(from Destination, mode DeliveryMode, wasSentElsewhere bool) bool {
+	if p.Product != productActiveMQ {
+		return p.isRabbitMQ() || p.Product != productArtemis && p.Product != productServiceBus && !p.RequeuesRejected
+	}
+	name := p.plainName(from)
+	isShared := from.Kind.IsTopic() || p.readAsBroker(from.written(), from.Kind).Kind.IsTopic() || strings.Contains(name, "VirtualTopic.") || wasSentElsewhere
+	return mode != Persistent || isShared || strings.HasPrefix(name, classicDeadLetters)
+}
+
+const classicDeadLetters = "ActiveMQ.DLQ"
+
+// maxRejections is how often Broker-J may deliver a rejected message, so that it can reach a queue's maximumDeliveryAttempts.
+const maxRejections = 15
+
+// redeliversForever reports whether a rejection would only bring a message back again, after so many deliveries.
+func (p *Peer) redeliversForever(deliveries int) bool {
+	return p.Product == productBrokerJ && deliveries > maxRejections
+}
+
+// mayExceedHiddenLimit reports whether a message can be too large for a limit that the peer does not announce. Classic
+// applies wireFormat.maxFrameSize to whole messages, and ships with 10 MiB.
+func (p *Peer) mayExceedHiddenLimit(size int) bool {
+	return p.Product == productActiveMQ && size > 10<<20
+}
+
+// mayCloseForSize reports whether err can be the peer's answer to a message that exceeds its hidden limit.
+func (p *Peer) mayCloseForSize(size int, err error) bool {
+	if !p.mayExceedHiddenLimit(size) {
+		return false
+	}
+	var closed *amqp.ConnError
+	return errors.As(err, &closed) && closed.RemoteErr != nil && closed.RemoteErr.Condition == amqp.ErrCondDecodeError
+}
+
+// refusesLogin reports whether err says that the peer has checked the login of an open connection again, and has refused
+// it. Artemis does that after its security-invalidation-interval, and before 2.58 leaves the connection open
+// (SecurityStoreImpl.check). The description can start with codes of its AMQP layer. Only the first code of the server
+// counts, as a later one may be part of a name, such as that of a forbidden reply-to.
+func (p *Peer) refusesLogin(err error) bool {
+	if p.Product != productArtemis {
+		return false
+	}
+	var remote *amqp.Error
+	if !errors.As(err, &remote) || remote.Condition != amqp.ErrCondUnauthorizedAccess && remote.Condition != amqp.ErrCondInternalError {
+		return false
+	}
+	_, code, _ := strings.Cut(remote.Description, "AMQ229")
+	return strings.HasPrefix(code, "031: Unable to validate user")
+}
+
+// mayHaveCopied reports whether the peer may have copied a message to some queues before it rejected the message with
+// e, which may be nil. With sendFailIfNoSpace, Classic sends to the parts of a virtual or composite destination in turn,
+// and stops at the first that is full. Only the error's text shows this, by naming a destination other than the address.
+//
+// A virtual topic is its own last part, and is recognized by its default prefix. A virtual topic with another name, or a
+// composite destination with forwardOnly="false", looks like a plain destination if its own part is the full one.
+func (p *Peer) mayHaveCopied(address string, e *amqp.Error) bool {
+	if p.Product != productActiveMQ || e == nil || e.Condition != amqp.ErrCondResourceLimitExceeded {
+		return false
+	}
+	if !strings.Contains(e.Description, "queue://") && !strings.Contains(e.Description, "topic://") {
+		return false // the scheduler's store is full
+	}
+	kind, name, prefixed := strings.Cut(address, "://")
+	if !prefixed {
+		kind, name = "queue", address
+	}
+	name, _, _ = strings.Cut(strings.TrimSpace(name), "?") // as in setPhysicalName of ActiveMQDestination.java
+	isVirtualTopic := kind == "topic" && strings.HasPrefix(name, "VirtualTopic.")
+	return isVirtualTopic || !strings.Contains(e.Description, " "+kind+"://"+name+". ")
+}
+
+// timedOut reports whether a rejection only says that Service Bus has given up waiting. e may be nil.
+//
+// Microsoft's SDK for .NET reports this condition as ServiceTimeout (AmqpExceptionHelper.cs), after which the
+// service may have done what was asked:
+// https://learn.microsoft.com/azure/service-bus-messaging/service-bus-messaging-exceptions-latest
+// No other product uses the condition, so it counts also where the service is not detected.
+func timedOut(e *amqp.Error) bool { return e != nil && e.Condition == "com.microsoft:timeout" }
+
+// filterSession chooses a session of Service Bus; see session_receiver.go in Microsoft's azservicebus for Go.
+const filterSession = "com.microsoft:session-filter"
+
+// isSubscriptionInUse reports whether the peer has refused to replace a shared subscription that has consumers. The
+// brokers use the same conditions for other refusals, so only the description identifies this one.
+// TestSharedNameClashDeletesBacklog in internal/interop checks both texts.
+func isSubscriptionInUse(err error) bool {
+	const artemis, brokerJ = "Unable to recreate subscription", "Subscription is already in use"
+	var remote *amqp.Error
+	return errors.As(err, &remote) && remote != nil &&
+		(strings.Contains(remote.Description, artemis) || strings.Contains(remote.Description, brokerJ))
+}
+
+// The code below holds what Peer.Product says about the sources that consumers attach to.
+
+// annotationSequenceNumber is unique in a queue or topic of Service Bus (Microsoft, "Message sequencing and
+// timestamps"; the name is from azservicebus/message.go of its Go SDK).
+const annotationSequenceNumber = "x-opt-sequence-number"
+
+// longestLock is the most that a queue of Service Bus can have as its LockDuration (Microsoft's reference
+// for that property).
+const longestLock = 5 * time.Minute
+
+// locksMessages reports whether the peer lends each message to a consumer for a fixed time. After that it
+// delivers the message again, even to the link that still holds it, and counts that toward its limit
+// (Microsoft, "Prefetch Azure Service Bus messages"). The end of a link need not end its locks
+// (Azure/amqpnetlite, issue 340). No live test shows any of this.
+func (p *Peer) locksMessages() bool { return p.Product == productServiceBus }
+
+// spinsWhenIDsWrap reports whether some versions of the peer spin when a session's delivery-ids wrap around. Other peers
+// keep their links, because RabbitMQ, for example, deletes an auto-delete queue when its consumer leaves.
+func (p *Peer) spinsWhenIDsWrap() bool {
+	return p.Product == productArtemis || p.Product == productActiveMQ
+}
+
+// readAsBroker returns the destination for which the product takes an address, even if p has other prefixes.
+func (p *Peer) readAsBroker(address string, kind DestinationKind) Destination {
+	broker := *p
+	switch p.Product {
+	case productActiveMQ:
+		broker = ActiveMQ()
+	case productRabbitMQ:
+		broker = RabbitMQ()
+	case productRabbitMQ3:
+		broker = RabbitMQ3()
+	}
+	return broker.Destination(broker.replyAddress(address, kind), UnknownKind, Queue)
+}
+
+// plainName returns a destination's name in one spelling: without the peer's prefix, a consumer's options, or a queue
+// that repeats its address.
+func (p *Peer) plainName(d Destination) string {
+	address, _ := p.Address(d) // empty for an invalid destination
+	name := p.Destination(address, d.Kind, Queue).Name
+	if name == address { // the Peer may lack the broker's prefix
+		name = p.readAsBroker(address, d.Kind).Name
+	}
+	switch p.Product {
+	case productArtemis, productActiveMQ:
+		name, _, _ = strings.Cut(name, "?")
+	case productRabbitMQ3:
+		name = strings.TrimPrefix(name, queueV1)
+	}
+	if routed, queue, _ := strings.Cut(name, "::"); p.Product == productArtemis && routed == queue {
+		return queue
+	}
+	return name
+}
+
+const (
+	brokerJTopics  = "amq.topic/" // before the key of a topic; users write it as a part of the name
+	prefixReserved = "amq."       // of the exchanges and temporary queues that RabbitMQ and Broker-J name themselves
+)
+
+// readsSyntaxIn reports whether the peer takes a name for anything other than one lasting queue or topic.
+func (p *Peer) readsSyntaxIn(name string) bool {
+	switch p.Product {
+	case productActiveMQ:
+		return strings.ContainsAny(name, ",?*>") || strings.HasPrefix(name, "temp-queue://") || strings.HasPrefix(name, "temp-topic://")
+	case productArtemis:
+		return strings.Contains(name, "::")
+	case productBrokerJ:
+		return strings.Contains(name, "/") || strings.HasPrefix(name, prefixReserved)
+	case productRabbitMQ3:
+		return strings.Contains(name, "/")
+	}
+	return false
+}
+
+// reaches reports whether a message for a queue is known to reach a consumer of from, with the peer's default syntax for
+// wildcards, lists and options.
+func (p *Peer) reaches(queue, from Destination) bool {
+	switch p.Product {
+	case productArtemis:
+		return from.Kind == Queue && reachesOnArtemis(strings.TrimPrefix(queue.written(), p.QueuePrefix), strings.TrimPrefix(from.written(), p.QueuePrefix))
+	case productActiveMQ:
+		names := classicQueues(queue)
+		return slices.ContainsFunc(classicQueues(from), func(pattern string) bool {
+			return slices.ContainsFunc(names, func(name string) bool { return wildcard.Classic.Match(pattern, name) })
+		})
+	}
+	return false
+}
+
+func reachesOnArtemis(to, from string) bool {
+	from, _, _ = strings.Cut(from, "?") // only a consumer has options
+	address, queue, isQualified := strings.Cut(from, "::")
+	if !isQualified {
+		queue = address
+	}
+	if _, target, ok := strings.Cut(to, "::"); ok {
+		return target == queue
+	}
+	return wildcard.Artemis.Match(address, to)
+}
+
+// classicQueues returns the queues in a destination, which Classic reads as a list with options.
+func classicQueues(d Destination) (names []string) {
+	list, _, _ := strings.Cut(d.written(), "?")
+	for item := range strings.SplitSeq(list, ",") {
+		if named := ActiveMQ().Destination(strings.TrimSpace(item), UnknownKind, d.Kind); named.Kind == Queue && named.Name != "" {
+			names = append(names, named.Name)
+		}
+	}
+	return names
+}
+
+// A sourceKind says whether a source is a stream of RabbitMQ, which keeps nothing for a consumer, and
+// redelivers nothing.
+type sourceKind uint8
+
+const (
+	sourceQueue sourceKind = iota
+	sourceStream
+	sourceEither // only annotationStreamOffset hints at a stream, and a copy in a queue can have that too
+)
+
+// rabbitSourceKind reads the version of RabbitMQ and its answer to an attach (rabbit_amqp_session.erl). From 4.3 on,
+// that has the distribution mode of the queue's type. In 4.1 and 4.2, only a stream offers filter expressions.
+func rabbitSourceKind(v version, distributionMode string, capabilities []string) sourceKind {
+	switch {
+	case distributionMode == "move":
+		return sourceQueue
+	case distributionMode == "copy", slices.Contains(capabilities, "AMQP_FILTEX_PROP_V1_0"):
+		return sourceStream
+	case v.major == 4 && v.minor >= 1:
+		return sourceQueue
+	}
+	return sourceEither
+}
+
+// The code below holds what is known of the products' dead-letter queues.
+
+// routesByAddress reports whether the peer takes a link's target for an address, and drops a message if that address has
+// no queue, although a queue of that name exists.
+func (p *Peer) routesByAddress() bool { return p.Product == productArtemis }
+
+// namesOneQueue reports whether a queue's name has no wildcard, list or other syntax that could reach more than that queue.
+func (p *Peer) namesOneQueue(name string) bool {
+	switch p.Product {
+	case productArtemis: // ADDRESS::QUEUE is one queue
+		return !strings.ContainsAny(name, "#*")
+	case productRabbitMQ: // such a name is taken for an address
+		return !strings.HasPrefix(name, exchangesV2) && !strings.HasPrefix(name, RabbitMQ().QueuePrefix)
+	}
+	return !p.readsSyntaxIn(name)
+}
+
+// consumesOnlyQueues reports whether every consumer's source is a queue, so that a dead letter need not say so.
+func (p *Peer) consumesOnlyQueues() bool { return p.Product == productRabbitMQ }
+
+// runsDrySilently reports whether the peer can say that a queue is empty although it has more messages. Classic shows a
+// browser only one page, and shows a consumer that settles nothing only what fits in its memory.
+func (p *Peer) runsDrySilently() bool { return p.Product == productActiveMQ }
+
+// limitsDeliveries reports whether the peer has browsers, and by default limits how often a consumer may fail to settle a
+// message, even in a dead-letter queue.
+func (p *Peer) limitsDeliveries() bool { return p.Product == productArtemis }
+
+// describesQueues reports whether the peer has a management node that gives a queue's type and length.
+func (p *Peer) describesQueues() bool { return p.Product == productRabbitMQ }
+
+// quorumCountsReleases reports whether the properties of an open frame name a RabbitMQ whose quorum queues count a release
+// toward their delivery limit. From 4.3 on, they count only a failed delivery or a lost link (rabbit_fifo.erl).
+func quorumCountsReleases(properties map[string]any) bool {
+	return !announcedVersion(properties).atLeast(4, 3)
+}
+
+// withoutAddress returns the name that identifies a queue. On Artemis, that is the second part of ADDRESS::QUEUE.
+func (p *Peer) withoutAddress(name string) string {
+	if _, queue, isQualified := strings.Cut(name, "::"); isQualified && p.routesByAddress() {
+		return queue
+	}
+	return name
+}
