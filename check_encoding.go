@@ -12,6 +12,8 @@ import (
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
+// This file reports the parts of a message that go-amqp or Java cannot decode.
+
 // What happens when go-amqp cannot decode a message.
 const (
 	harmsLink    = ": ends the link"

@@ -13,6 +13,8 @@ import (
 	"github.com/amqpjms/amqpjms/internal/transport"
 )
 
+// This file lists and replays dead letters. client_replay_brokers.go has what each broker needs for that.
+
 // DeadLetters calls visit for each letter in a dead-letter queue, in the queue's order, and leaves it there. The queue can be
 // a [ConsumeOptions.DeadLetter], a safety queue, or the broker's own. visit runs on the caller's goroutine, and may keep
 // the Letter. An error from visit ends the listing, and is returned.

@@ -12,6 +12,8 @@ import (
 	"github.com/amqpjms/amqpjms/internal/transport"
 )
 
+// This file keeps the letters that a listing or a replay passes over, in the way that each broker allows.
+
 // wornOnArtemis is the delivery count at which a replay stops holding a letter. Artemis allows 10 by default.
 const wornOnArtemis = 8
 

@@ -8,6 +8,8 @@ import (
 	"time"
 )
 
+// This file has the format of a dead letter: how this package writes one, and how it reads its own and the brokers'.
+
 // Properties of a dead letter.
 const (
 	propertyDeadLetterReason = "DeadLetterReason"

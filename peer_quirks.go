@@ -11,8 +11,8 @@ import (
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
-// This file holds the quirks of each Peer.Product in sending and receiving. property_broker.go lists the properties and
-// annotations that each product acts on, and check_broker_table.go lists the values that each product cannot handle.
+// This file holds the quirks of each Peer.Product as functions that need no connection. property_broker.go lists the properties and
+// annotations that each product acts on, and check_broker.go lists the values that each product cannot handle.
 
 // Names of the predefined peers.
 const (
@@ -395,7 +395,7 @@ func (p *Peer) reordersWhenFull() bool { return p.Product == productActiveMQ }
 // The Client does not renew the lock of a Service Bus session (untested), just as it does not renew a message's lock.
 func (p *Peer) needsSessionFilter() bool { return p.Product == productServiceBus }
 
-// The code below holds what is known of the products' refusals, beyond peer_products.go.
+// The code below holds what is known of the products' refusals.
 
 // releasesBeforeDetach reports whether the peer releases a message before it detaches the link because of it.
 // See incoming_link_transfer in rabbit_amqp_session.erl of RabbitMQ 4.0 to 4.3.

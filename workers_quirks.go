@@ -12,6 +12,8 @@ import (
 	"github.com/amqpjms/amqpjms/internal/wire"
 )
 
+// This file adapts a run to Service Bus's locks, and to RabbitMQ's consumer timeout and streams.
+
 const (
 	// pollRevocationEvery is how often pollRevocation looks for the answer to revokeCredit's drain.
 	pollRevocationEvery = 50 * time.Millisecond
