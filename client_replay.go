@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/amqpjms/amqpjms/internal/throttle"
-	"github.com/amqpjms/amqpjms/internal/transport"
+	"github.com/amqpjms/amqpjms/internal/client/throttle"
+	"github.com/amqpjms/amqpjms/internal/client/transport"
 )
 
 // This file lists and replays dead letters. client_replay_brokers.go has what each broker needs for that.

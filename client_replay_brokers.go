@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/amqpjms/amqpjms/internal/transport"
+	"github.com/amqpjms/amqpjms/internal/client/transport"
 )
 
 // This file keeps the letters that a listing or a replay passes over, in the way that each broker allows.

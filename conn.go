@@ -11,8 +11,8 @@ import (
 	"sync"
 
 	"github.com/Azure/go-amqp"
-	"github.com/amqpjms/amqpjms/internal/chars"
 	"github.com/amqpjms/amqpjms/internal/goamqp"
+	"github.com/amqpjms/amqpjms/internal/goamqp/chars"
 )
 
 // A CharRewriter lets go-amqp receive messages with Java chars, which otherwise end its link: it

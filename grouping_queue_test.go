@@ -14,8 +14,8 @@ import (
 
 	"github.com/Azure/go-amqp"
 	"github.com/google/uuid"
-	"github.com/amqpjms/amqpjms/internal/feed"
-	"github.com/amqpjms/amqpjms/internal/testsize"
+	"github.com/amqpjms/amqpjms/internal/groups/feed"
+	"github.com/amqpjms/amqpjms/internal/testkit/testsize"
 	"github.com/amqpjms/amqpjms/internal/wire"
 	"github.com/stretchr/testify/require"
 )

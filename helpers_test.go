@@ -15,7 +15,7 @@ import (
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/amqpjms/amqpjms/internal/golden"
-	"github.com/amqpjms/amqpjms/internal/testlog"
+	"github.com/amqpjms/amqpjms/internal/testkit/testlog"
 	"github.com/amqpjms/amqpjms/internal/wire"
 	"github.com/stretchr/testify/require"
 )

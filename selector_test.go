@@ -14,7 +14,7 @@ import (
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms/internal/bench"
 	"github.com/amqpjms/amqpjms/internal/golden"
-	"github.com/amqpjms/amqpjms/internal/testsize"
+	"github.com/amqpjms/amqpjms/internal/testkit/testsize"
 	"github.com/stretchr/testify/require"
 )
 

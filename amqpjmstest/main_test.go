@@ -3,7 +3,7 @@ package amqpjmstest_test
 import (
 	"testing"
 
-	"github.com/amqpjms/amqpjms/internal/testlog"
+	"github.com/amqpjms/amqpjms/internal/testkit/testlog"
 )
 
 func TestMain(m *testing.M) { testlog.Run(m) }

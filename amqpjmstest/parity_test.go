@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 
 	"github.com/amqpjms/amqpjms"
-	"github.com/amqpjms/amqpjms/internal/parity"
+	"github.com/amqpjms/amqpjms/internal/testkit/parity"
 	"github.com/stretchr/testify/require"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/refqueue/crashtest"
-	"github.com/amqpjms/amqpjms/internal/testsize"
+	"github.com/amqpjms/amqpjms/internal/testkit/testsize"
 	"github.com/stretchr/testify/require"
 )
 

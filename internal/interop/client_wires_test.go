@@ -12,9 +12,9 @@ import (
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/client/transport"
 	"github.com/amqpjms/amqpjms/internal/golden"
-	"github.com/amqpjms/amqpjms/internal/testsize"
-	"github.com/amqpjms/amqpjms/internal/transport"
+	"github.com/amqpjms/amqpjms/internal/testkit/testsize"
 	"github.com/amqpjms/amqpjms/internal/wire"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"

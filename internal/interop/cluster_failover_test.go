@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/amqpjms/amqpjms"
-	"github.com/amqpjms/amqpjms/internal/testsize"
+	"github.com/amqpjms/amqpjms/internal/testkit/testsize"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )

@@ -16,7 +16,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
-	"github.com/amqpjms/amqpjms/internal/parity"
+	"github.com/amqpjms/amqpjms/internal/testkit/parity"
 	"github.com/stretchr/testify/require"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
-	"github.com/amqpjms/amqpjms/internal/transport"
+	"github.com/amqpjms/amqpjms/internal/client/transport"
 	"github.com/stretchr/testify/require"
 )
 

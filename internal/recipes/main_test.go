@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/amqpjms/amqpjms/internal/testlog"
+	"github.com/amqpjms/amqpjms/internal/testkit/testlog"
 )
 
 // copiesDir holds the program that withCopies has built, if any.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/amqpjms/amqpjms/internal/testsize"
+	"github.com/amqpjms/amqpjms/internal/testkit/testsize"
 	"github.com/amqpjms/amqpjms/internal/wire"
 	"github.com/stretchr/testify/require"
 )

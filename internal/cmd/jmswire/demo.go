@@ -12,7 +12,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
-	"github.com/amqpjms/amqpjms/internal/replay"
+	"github.com/amqpjms/amqpjms/internal/golden/replay"
 )
 
 // wires are messages recorded from peers: hex digits, and after a semicolon the peer and the name

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/amqpjms/amqpjms/internal/replay"
+	"github.com/amqpjms/amqpjms/internal/golden/replay"
 	"github.com/stretchr/testify/require"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/amqpjms/amqpjms"
-	"github.com/amqpjms/amqpjms/internal/pasted"
+	"github.com/amqpjms/amqpjms/internal/cmd/jmswire/pasted"
 )
 
 // An input is a message and its origin.
