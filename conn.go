@@ -460,8 +460,10 @@ type source interface {
 }
 
 // Settle settles a received message with the outcome, or returns a *[ValueError] if that is invalid.
-// Some brokers delete a Rejected message; docs/brokers.md says which. At Azure Service Bus,
+// Some brokers delete a Rejected message; [docs/brokers.md] says which. At Azure Service Bus,
 // ModifiedUndeliverableHere defers a message, so that only its sequence number finds it again.
+//
+// [docs/brokers.md]: https://github.com/amqpjms/amqpjms/blob/HEAD/docs/brokers.md#where-a-rejected-message-goes
 //
 // Accepted, Rejected and Released are go-amqp's AcceptMessage, RejectMessage and ReleaseMessage. ModifiedFailed is
 // ModifyMessage with DeliveryFailed.

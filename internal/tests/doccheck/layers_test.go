@@ -94,14 +94,15 @@ func TestInternalReadmeSaysWhatShips(t *testing.T) {
 	require.NoError(t, err)
 	for _, entry := range entries {
 		if entry.IsDir() {
-			assert.Contains(t, all, entry.Name())
+			isListed := func(name string) bool { return name == entry.Name() || strings.HasPrefix(name, entry.Name()+"/") }
+			assert.True(t, slices.ContainsFunc(all, isListed), "internal/README.md lists %s", entry.Name())
 		}
 	}
 }
 
 // internalImports returns the packages below internal/ that a package imports, directly or not.
 func internalImports(t *testing.T, pkg string) (names []string) {
-	filesMatching(t, "*.go", "amqpjmstest/*.go", "internal/*/*.go") // go test's cache does not see what go list reads
+	filesMatching(t, "*.go", "amqpjmstest/*.go", "internal/*/*.go", "internal/*/*/*.go") // go test's cache does not see what go list reads
 	out, err := exec.Command("go", "list", "-deps", pkg).Output()
 	require.NoError(t, err)
 	for path := range strings.FieldsSeq(string(out)) {

@@ -214,7 +214,7 @@ func omittedFromModule(path string) bool {
 
 // markdownPages returns the text of the repository's pages by their paths.
 func markdownPages(t *testing.T) map[string]string {
-	return filesMatching(t, "*.md", "*/*.md", "*/*/*.md")
+	return filesMatching(t, "*.md", "*/*.md", "*/*/*.md", "*/*/*/*.md")
 }
 
 // proseOf returns a page without its code.

@@ -39,7 +39,7 @@ func publicComments(t *testing.T, path, source string) (ofDeclarations, ofFields
 
 func TestReferenceLinksToManual(t *testing.T) {
 	t.Chdir(root)
-	unlinked := []string{"message.go", "outcome.go", "peer.go", "view.go", "workers.go"} // files of 4e56a4a
+	unlinked := []string{"message.go", "peer.go", "view.go", "workers.go"} // files of 4e56a4a
 	pages, links := manualPages(t), 0
 	for path, source := range filesMatching(t, "*.go", "amqpjmstest/*.go") {
 		if strings.HasSuffix(path, "_test.go") {
