@@ -290,7 +290,8 @@ const errUnlisted = reason("some letters are out of reach")
 // manual's recipes count attempts. A letter is removed only after its new queue has accepted it. So a crash or a lost
 // connection loses none, but can leave moved letters in both queues. Replay sends up to 16 letters before it waits for the
 // broker, so a lost connection can duplicate that many. It sends one at a time on ActiveMQ Classic, which could reorder
-// them, and from a quorum queue, where a lost connection would count toward the delivery limit of each.
+// them, and from a quorum queue, where a lost connection would count toward the delivery limit of each. If ctx ends,
+// Replay waits up to 5 s more for the letters in flight, so that they are not duplicated.
 //
 // Replay holds the letters that stay until it has passed the last chosen one. On Artemis, a lost connection counts toward
 // their delivery limit, so Replay returns an error instead of holding a letter for which that has happened 8 times.
@@ -396,6 +397,9 @@ func (r *replay) checkAddresses(ctx context.Context) error {
 		if err := k.checkArtemisQueue(to); err != nil || ctx.Err() != nil {
 			return cmp.Or(err, ctx.Err())
 		}
+		if k.management.isSilent() { // only the next replay asks again
+			break
+		}
 	}
 	return nil
 }
@@ -496,11 +500,16 @@ func (r *replay) transfer(ctx context.Context, k *connection, to Destination, mo
 	}
 	var buffer []byte
 	encode := func(i int) (_ []byte, err error) {
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
 		buffer, err = moves[i].appendCopy(ctx, k, buffer[:0])
 		return buffer, err
 	}
 	rest, stop = moves, verdict{fate: fateSent}
-	s.transferAll(ctx, len(moves), encode, func(i int, v verdict) bool {
+	inFlight, cancel := outlast(k.ctx, ctx, leaveLimit) // so that a canceled replay leaves no letter in both queues
+	defer cancel()
+	s.transferAll(inFlight, len(moves), encode, func(i int, v verdict) bool {
 		if v.fate == fateUnsent && r.failure == nil { // no later copy has started either
 			stop = v
 			return false

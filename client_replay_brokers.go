@@ -42,7 +42,9 @@ func (k *connection) checkArtemisQueue(to Destination) error {
 			routing, _ = readAttribute[string](ctx, m, "queue."+queue, "routingType")
 			address, _ = readAttribute[string](ctx, m, "queue."+queue, "address")
 		})
-		if address == named || !k.peer.namesOneQueue(address) { // a wildcard's queue is reached through other addresses
+		written, _ := k.peer.Address(to)             // the address has the prefix, unless the acceptor removes that
+		isWildcard := !k.peer.namesOneQueue(address) // such a queue is reached through other addresses
+		if address == named || address+"::"+queue == written || isWildcard {
 			address = ""
 		}
 	}

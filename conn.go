@@ -463,10 +463,10 @@ type source interface {
 // Some brokers delete a Rejected message; [docs/brokers.md] says which. At Azure Service Bus,
 // ModifiedUndeliverableHere defers a message, so that only its sequence number finds it again.
 //
-// [docs/brokers.md]: https://github.com/amqpjms/amqpjms/blob/HEAD/docs/brokers.md#where-a-rejected-message-goes
-//
 // Accepted, Rejected and Released are go-amqp's AcceptMessage, RejectMessage and ReleaseMessage. ModifiedFailed is
 // ModifyMessage with DeliveryFailed.
+//
+// [docs/brokers.md]: https://github.com/amqpjms/amqpjms/blob/HEAD/docs/brokers.md#where-a-rejected-message-goes
 func (o Outcome) Settle(ctx context.Context, r *amqp.Receiver, m *amqp.Message) error {
 	return o.settle(ctx, r, m)
 }

@@ -189,3 +189,30 @@ func TestUnansweredLettersStayAndEndTheReplay(t *testing.T) {
 		})
 	}
 }
+
+func TestStoppedReplayLeavesNoDuplicates(t *testing.T) {
+	withRigs(t, map[string]bool{"cancel": false, "Close": true}, func(t *testing.T, g *rig, closes bool) {
+		g.broker.Lag = func(address string) (lag time.Duration) {
+			if address == "q" {
+				lag = 20 * time.Millisecond
+			}
+			return lag
+		}
+		g.dial()
+		g.storeLetters("dead", numbered("", 100)...)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		done := inBackground(func() error { _, err := g.Replay(ctx, deadQueue(), nil); return err })
+		for len(g.stored("q")) < 20 {
+			time.Sleep(7 * time.Millisecond)
+		}
+		if closes {
+			require.NoError(t, g.Close(g.within(time.Minute)))
+		} else {
+			cancel()
+		}
+		require.Error(t, <-done)
+		time.Sleep(time.Second)
+		require.Equal(t, 100, len(g.stored("q"))+len(g.stored("dead")))
+	})
+}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -481,5 +482,42 @@ func TestListingOnClassicGoesOnAfterAMarkerThatOvertakes(t *testing.T) {
 		g.dial()
 		g.storeLetters(received, "a", "b")
 		require.Len(t, must(g.list()), 102)
+	})
+}
+
+func TestReplayToFullNameWithPrefix(t *testing.T) {
+	withRigs(t, map[string]string{"without the prefix": "a::q", "with the prefix": "jms.queue.a::q"}, func(t *testing.T, g *rig, name string) {
+		g.options.Peer = amqpjms.Artemis()
+		g.options.Peer.QueuePrefix = "jms.queue."
+		g.manage(resources{"queue.q": `["jms.queue.a"]`, "queue.q routing": `["ANYCAST"]`})
+		g.dial()
+		g.storeLetters("jms.queue.dead", "x")
+		_, err := g.replay(allTo(amqpjms.Queue.Named(name)))
+		require.NoError(t, err)
+		require.Equal(t, "x", g.storedTexts("jms.queue.a::q"))
+	})
+}
+
+func TestReplayAsksAgainAfterOneSilence(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.manage(misplacedQueue())
+		answer := g.broker.Outcome
+		var silent atomic.Bool
+		g.broker.Outcome = func(address string, m []byte) []byte {
+			if silent.Load() {
+				return amqptest.Accepted()
+			}
+			return answer(address, m)
+		}
+		g.dial()
+		silent.Store(true)
+		g.storeLetters("dead", "a")
+		require.Equal(t, 1, must(g.replay(nil)))
+		silent.Store(false)
+		time.Sleep(10 * time.Second)
+		g.storeLetters("dead", "b")
+		n, err := g.replay(allTo(amqpjms.Queue.Named("app.dead")))
+		require.Zero(t, n)
+		require.ErrorContains(t, err, "app::app.dead")
 	})
 }

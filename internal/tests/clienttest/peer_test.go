@@ -220,3 +220,17 @@ func TestReleaseIsAnErrorUnlessPeerAndBrokerAreRabbitMQ(t *testing.T) {
 		require.ErrorIs(t, err, r.want)
 	})
 }
+
+func TestTestBrokerStandsInForPeerWithoutProduct(t *testing.T) {
+	broker := amqpjmstest.NewBroker()
+	defer broker.Close()
+	options := broker.Options()
+	options.Peer = amqpjms.Peer{Topics: true, Selects: true, TemporaryQueues: true}
+	c := must(amqpjms.Dial(t.Context(), "amqp://test", options))
+	defer c.Close(context.Background())
+	job, ignore := &amqpjms.ConsumeOptions{UntilEmpty: true}, func(context.Context, amqpjms.View) error { return nil }
+	byPriority := amqpjms.Consumer{Destination: amqpjms.Topic.Named("news"), Selector: "JMSPriority > 4"} // Artemis mishandles it
+	require.NoError(t, c.Consume(t.Context(), byPriority, job, ignore))
+	browser := amqpjms.Consumer{Destination: amqpjms.Queue.Named("q"), Browse: true}
+	require.ErrorIs(t, c.Consume(t.Context(), browser, job, ignore), amqpjms.ErrUnsupported)
+}
