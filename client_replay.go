@@ -500,16 +500,14 @@ func (r *replay) transfer(ctx context.Context, k *connection, to Destination, mo
 	}
 	var buffer []byte
 	encode := func(i int) (_ []byte, err error) {
-		if ctx.Err() != nil {
-			return nil, ctx.Err()
-		}
 		buffer, err = moves[i].appendCopy(ctx, k, buffer[:0])
 		return buffer, err
 	}
 	rest, stop = moves, verdict{fate: fateSent}
-	inFlight, cancel := outlast(k.ctx, ctx, leaveLimit) // so that a canceled replay leaves no letter in both queues
+	linger, cancel := outlast(k.ctx, ctx, leaveLimit) // so that a canceled replay leaves no letter in both queues
 	defer cancel()
-	s.transferAll(inFlight, len(moves), encode, func(i int, v verdict) bool {
+	p := pipeline{sender: s, linger: linger}
+	p.run(ctx, len(moves), encode, func(i int, v verdict) bool {
 		if v.fate == fateUnsent && r.failure == nil { // no later copy has started either
 			stop = v
 			return false

@@ -42,9 +42,9 @@ func (k *connection) checkArtemisQueue(to Destination) error {
 			routing, _ = readAttribute[string](ctx, m, "queue."+queue, "routingType")
 			address, _ = readAttribute[string](ctx, m, "queue."+queue, "address")
 		})
-		written, _ := k.peer.Address(to)             // the address has the prefix, unless the acceptor removes that
-		isWildcard := !k.peer.namesOneQueue(address) // such a queue is reached through other addresses
-		if address == named || address+"::"+queue == written || isWildcard {
+		written, _ := k.peer.Address(to) // the address has the prefix, unless the acceptor removes that
+		prefixed, _, _ := strings.Cut(written, "::")
+		if reachesOnArtemis(named, address) || reachesOnArtemis(prefixed, address) {
 			address = ""
 		}
 	}

@@ -216,3 +216,33 @@ func TestStoppedReplayLeavesNoDuplicates(t *testing.T) {
 		require.Equal(t, 100, len(g.stored("q"))+len(g.stored("dead")))
 	})
 }
+
+func TestReplayReportsItsDeadline(t *testing.T) {
+	withRigs(t, map[string]func(*rig){
+		"a slow queue": func(g *rig) {
+			g.broker.Lag = func(address string) time.Duration { return map[string]time.Duration{"q": time.Minute}[address] }
+		},
+		"a full queue": func(g *rig) { g.answer("q", amqptest.Answer{Blocked: true}) },
+	}, func(t *testing.T, g *rig, serve func(*rig)) {
+		serve(g)
+		g.dial()
+		g.storeLetters("dead", "a")
+		_, err := g.Replay(g.within(10*time.Second), deadQueue(), nil)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.Equal(t, "a", g.storedTexts("dead"))
+		time.Sleep(2 * time.Minute) // for the broker's late answer
+	})
+}
+
+func TestCloseDoesNotWaitForAReplayWithNothingInFlight(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.answer("q", amqptest.Answer{Blocked: true})
+		g.dial()
+		g.storeLetters("dead", "a", "b")
+		done := inBackground(func() error { _, err := g.Replay(t.Context(), deadQueue(), nil); return err })
+		time.Sleep(10 * time.Second)
+		require.NoError(t, g.Close(g.within(time.Second)))
+		require.Error(t, <-done)
+		require.Equal(t, "a b", g.storedTexts("dead"))
+	})
+}

@@ -321,10 +321,12 @@ func TestReplayRefusesTargetBeforeAnythingMoves(t *testing.T) {
 		"a topic's name":    {amqpjms.Queue.Named("news"), "its topic's name"},
 		"another address":   {amqpjms.Queue.Named("app.dead"), `name it "app::app.dead"`},
 		"a wrong address":   {amqpjms.Queue.Named("ap::app.dead"), `name it "app::app.dead"`},
+		"another wildcard":  {amqpjms.Queue.Named("ordrs.eu::all"), `name it "orders.#::all"`},
 		"a subscription":    {amqpjms.Queue.Named("sales::billing"), "multicast"},
 		"a diverted letter": {amqpjms.Queue.Named("diverted"), "ADDRESS::QUEUE"},
 	}, func(t *testing.T, g *rig, row row) {
 		known := misplacedQueue()
+		known["queue.all"] = `["orders.#"]`
 		known["queue.billing"], known["queue.billing routing"] = `["sales"]`, `["MULTICAST"]`
 		g.manage(known)
 		g.dial()
@@ -519,5 +521,16 @@ func TestReplayAsksAgainAfterOneSilence(t *testing.T) {
 		n, err := g.replay(allTo(amqpjms.Queue.Named("app.dead")))
 		require.Zero(t, n)
 		require.ErrorContains(t, err, "app::app.dead")
+	})
+}
+
+func TestReplayWaitsOnlyBrieflyForManagementThatWasSilent(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Managed = true
+		g.dial()
+		g.storeLetters("dead", "a")
+		require.Equal(t, 1, must(g.replay(nil)))
+		g.storeLetters("dead", "b")
+		require.Equal(t, 1, must(g.Replay(g.within(5*time.Second), deadQueue(), nil)))
 	})
 }
