@@ -22,10 +22,8 @@ import (
 // go-amqp still ends a link on symbolic section descriptors, arrays of arrays, lists or described
 // values, and some map keys, and panics on maps with described lists as keys.
 //
-// go-amqp also ends a link on a map of over 32,768 entries or a list of over 65,536, from version 1.7.0. It panics on a map
-// whose key is a described map, array or binary too. [Check] reports all of these.
-//
-// go-amqp's limit of 65,536 elements applies to an array too.
+// It also panics on a map whose key is a described map, array or binary. From version 1.7.0, go-amqp ends a link on a
+// map of over 32,768 entries, and on a list or array of over 65,536 elements. [Check] reports all of these.
 type CharRewriter struct {
 	// Decimals also turns decimal32, decimal64 and decimal128 into uint, ulong and uuid, with
 	// meaningless values. Set it before Wrap.
@@ -264,11 +262,11 @@ type OpenConsumer struct {
 // Leave: use it as a reply-to. A changed selector, no-local or topic replaces a durable subscription.
 // On Broker-J, opening one that is still open with the same container id deletes its backlog.
 //
+// Each call begins an AMQP session, and exceeding the broker's session limit closes the whole connection.
+//
 // Errors are those of [Consumer.Link], [Link.ReceiverOptions] and go-amqp, and a *[ValueError] if conn is nil, if
 // [Consumer.Check] finds a problem (in a selector, only without AnySelector), or if the peer cannot parse the address,
 // does not accept a filter or returns no address. On error a durable subscription is kept, even a new one.
-//
-// Each call begins an AMQP session, and exceeding the broker's session limit closes the whole connection.
 func (c Consumer) Open(ctx context.Context, conn *amqp.Conn, k int, credit int32) (*OpenConsumer, error) {
 	if err := openingError(ctx, conn); err != nil {
 		return nil, err

@@ -237,14 +237,14 @@ func (v View) rabbitRoute() Destination {
 type Letter struct {
 	View
 
-	// Origin is the queue that the message came from. It is zero unless that is known to be one queue, which a replay would
-	// reach. So it is zero for a subscriber's letter, and for one that does not note the kind of its source, for example
-	// because it wraps an unreadable message. On RabbitMQ, a letter that notes neither the kind nor the time is a queue's.
-	// On Artemis, Origin is also zero if the consumer's queue may belong to another address, because the message was sent
-	// to another name or does not say where it was sent.
+	// Origin is the queue that the message came from. It is zero unless that is known to be one queue, which a replay
+	// would reach. So it is zero for a subscriber's letter, for a DeadLetter copy from a wildcard or list, and for a
+	// letter that does not note the kind of its source, for example because it wraps an unreadable message.
 	//
-	// Origin is also zero for a DeadLetter copy from a wildcard or list. A message in ActiveMQ.DLQ shows no origin if it came
-	// from OpenWire, or if the broker has the jms transformer; to record it, give your consumers a DeadLetter.
+	// On RabbitMQ, a letter that notes neither the kind nor the time is a queue's. On Artemis, Origin is zero if the
+	// consumer's queue may belong to another address, because the message was sent to another name or does not say where
+	// it was sent. A message in ActiveMQ.DLQ shows no origin if it came from OpenWire, or if the broker has the jms
+	// transformer; to record the origin, give your consumers a DeadLetter.
 	Origin Destination
 
 	Source string    // the name of the queue, topic or subscription that it came from, or "" if that is unknown

@@ -20,9 +20,9 @@ import (
 // A consumer reads a RabbitMQ stream from the beginning, and resumes from a stored offset after a restart.
 // A crash can repeat the last event. To prevent that, store the offset in the same database transaction as your data.
 //
-// The filter overrides the position that the Client keeps, and Link runs at every reconnect. So set a fixed start, such as
-// "first" or a time, only while no message has arrived, or the consumer rewinds to it. If you delete and redeclare a stream,
-// restart its consumers without their stored offsets.
+// The offset filter overrides the position that the Client keeps, and Link runs at every reconnect. So set a fixed
+// start, such as "first" or a time, only while no message has arrived, or the consumer rewinds to it. If you delete and
+// redeclare a stream, restart its consumers without their stored offsets.
 //
 // With one handler and no Key, later events wait while one is being retried. To read past a failing event, return the zero
 // key from Key.
@@ -79,9 +79,9 @@ func ExampleClient_Consume_stream() {
 
 // RabbitMQ 4.2 filters a stream by a condition on the messages' properties.
 //
-// The group is p.group_id in that SQL, not JMSXGroupID. A stream also takes amqp:application-properties-filter with a map of
-// values. If RabbitMQ 4 does not understand a filter, such as SQL with BETWEEN, Consume fails with ErrUnsupported. Classic
-// and quorum queues ignore even valid filters, and the Client cannot detect that.
+// In the filter's SQL, the group is p.group_id, not JMSXGroupID. A stream also takes amqp:application-properties-filter
+// with a map of values. If RabbitMQ 4 does not understand a filter, such as SQL with BETWEEN, Consume fails with
+// ErrUnsupported. Classic and quorum queues ignore even valid filters, and the Client cannot detect that.
 func ExampleClient_Consume_streamFilter() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
@@ -128,11 +128,9 @@ func ExampleClient_Consume_consumerTimeout() {
 	}
 }
 
-// From RabbitMQ 4.4, a quorum queue can delay a message. Other queues deliver it at once, so the Client
-// sends delays only if its Peer allows them.
-//
-// In a classic queue, a stream, or a cluster with a node older than 4.4, the send succeeds and the message arrives at once.
-// The Client cannot detect that, so it warns until you set ClientOptions.AssumeScheduler.
+// From RabbitMQ 4.4, a quorum queue can delay a message. In a classic queue, a stream, or a cluster with a node older
+// than 4.4, the send succeeds and the message arrives at once. The Client cannot detect that, so it sends delays only if
+// its Peer allows them, and warns until you set ClientOptions.AssumeScheduler.
 //
 // Tanzu RabbitMQ 4.3 (untested) has selectors and delays. To use them, set this Peer with Selects true and Delay in the form
 // that Tanzu documents, and set AssumeScheduler. If the Client does not detect Tanzu, set this Peer in any case, without the

@@ -45,10 +45,9 @@ func Subscribe(ctx context.Context, c *amqpjms.Client, from amqpjms.Consumer, o 
 	})
 }
 
-// Retry is a Nack that keeps the message in this process. It comes out of the channel again after
-// ConsumeOptions.Backoff, and the broker counts no failed delivery.
-//
-// The message blocks its group until it succeeds or the subscription ends.
+// Retry is a Nack that keeps the message in this process. The message comes out of the channel again after
+// ConsumeOptions.Backoff, and blocks its group until it succeeds or the subscription ends. The broker counts no failed
+// delivery.
 func (d Delivery) Retry() { d.end(errors.New("the subscriber has asked for a retry")) }
 
 // CreateSubscription creates a durable subscription without consuming from it.
@@ -65,13 +64,12 @@ func CreateSubscription(ctx context.Context, c *amqpjms.Client, from amqpjms.Con
 	return err
 }
 
-// A library turns Consume into a channel of messages with Ack and Nack.
+// A library turns Consume into a channel of messages with Ack and Nack. Ack returns before the broker is told, so use
+// ConsumeOptions.Settled to count finished messages.
 //
-// Such a library should not let users receive several messages in one transaction, although JMS allows it, because with the
-// Client a dropped connection can commit half of it. View.Payload converts text from its charset to UTF-8, while Body().Data
-// has the original bytes, and BytesBody adds a content type.
-//
-// Ack returns before the broker is told. To count finished messages, use ConsumeOptions.Settled.
+// Such a library should not let users receive several messages in one transaction, although JMS allows it, because with
+// the Client a dropped connection can commit half of it. View.Payload converts text from its charset to UTF-8, while
+// Body().Data has the original bytes, and BytesBody adds a content type.
 func Example_wrapper() {
 	broker := amqpjmstest.NewBroker()
 	defer broker.Close()

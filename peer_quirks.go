@@ -255,9 +255,10 @@ func (p *Peer) reordersDelayed() bool {
 // mayDropKnownID reports whether the peer has optional duplicate detection, which accepts and drops a message with a
 // repeated id.
 //
-// Service Bus also counts a ttl from the enqueue time, so a delayed message can outlive its expiration, and a strict
-// deadline belongs in a property. Resend keeps the service's own annotations, such as x-opt-sequence-number, which a Change
-// can remove. The Premium tier can allow messages of up to 100 MB. None of this is tested.
+// That peer is Service Bus, and no test shows the following. Resend keeps the service's own annotations, such as
+// x-opt-sequence-number, which a Change can remove. The service counts a ttl from the enqueue time, so a delayed message
+// can outlive its expiration, and a strict deadline belongs in a property. Its Premium tier can allow messages of up to
+// 100 MB.
 func (p *Peer) mayDropKnownID() bool { return p.Product == productServiceBus }
 
 // takesPastTimeForDelay reports whether the peer treats any number in x-opt-delivery-time as a delay, even a time in
@@ -389,10 +390,10 @@ func (p *Peer) reordersWhenFull() bool { return p.Product == productActiveMQ }
 // needsSessionFilter reports whether the peer refuses a consumer with amqp:not-allowed if the queue has sessions and
 // the link does not select one.
 //
-// Without that filter, Consume returns an error. Consumer.Open cannot set it, so a program on its own connection adds it to
-// the result of Link.ReceiverOptions, and attaches with go-amqp.
-//
-// The Client does not renew the lock of a Service Bus session (untested), just as it does not renew a message's lock.
+// On Service Bus (untested), a group is a session, so each group needs its own Consume call with a session filter. If
+// the filter is missing, the service says "requires sessions", and Consume returns an error. Consumer.Open cannot set
+// the filter, so a program on its own connection adds it to the result of Link.ReceiverOptions, and attaches with
+// go-amqp. The Client does not renew a session's lock, just as it does not renew a message's lock.
 func (p *Peer) needsSessionFilter() bool { return p.Product == productServiceBus }
 
 // The code below holds what is known of the products' refusals.

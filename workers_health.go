@@ -19,7 +19,7 @@ import (
 // A lone failing message is excused because it is probably a poison message. A failing copy is never excused, because the
 // next poison message will be stuck too.
 //
-// A failureLog (workers_health.go) remembers the facts across redeliveries and links.
+// A failureLog remembers the facts across redeliveries and links.
 
 const stallLimit = 30 * time.Second
 
@@ -183,8 +183,9 @@ func (r *workRun) beingRetried() (messages []*heldMessage) {
 	return messages
 }
 
-// A failureLog remembers which messages of a consumer are failing, and what has finished, for workers_health.go. It
-// outlasts a run, because a message that is handed back, or whose commit is refused, fails once in each delivery.
+// A failureLog remembers which messages of a consumer are failing, and what has finished, so that a run can detect a
+// stall. It outlasts a run, because a message that is handed back, or whose commit is refused, fails once in each
+// delivery.
 //
 // A nil failureLog ignores everything. Its lock may be taken while a run's lock is held.
 type failureLog struct {

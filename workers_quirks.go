@@ -35,18 +35,16 @@ const (
 // has begun to fail, the failing message's further attempts do not count as retrying (see load). The run can then issue
 // credit during them, and fetch the rest of that message's group.
 //
-// Microsoft's SDK waits for the service to confirm each outcome (receiver settle mode second). Consumer.Open does not.
-//
 // A shutdown during a backlog may not release the messages that are still in flight over a slow network, and they return
-// when their locks expire. After a lost link, UntilEmpty waits for that link's locks to expire, which can take a little over
-// 6 minutes.
+// when their locks expire. After a lost link, UntilEmpty waits for that link's locks to expire, which can take a little
+// over 6 minutes.
 //
-// Service Bus (untested) reports an expired lock as com.microsoft:message-lock-lost or "The lock supplied is invalid", and
-// the message is handled again. A longer LockDuration or a faster handler prevents that. It says "requires sessions" if the
-// queue needs a session filter, and amqp:link:detach-forced when it closes an idle link. The Client then opens a new link by
-// itself, which a program on its own connection must do too.
+// The service (untested) reports an expired lock as com.microsoft:message-lock-lost or "The lock supplied is invalid",
+// and the message is handled again. A longer LockDuration or a faster handler prevents that. The service closes an idle
+// link with amqp:link:detach-forced. The Client then opens a new link by itself, which a program on its own connection
+// must do too.
 //
-// On Service Bus (untested), a group is a session, and each group needs its own Consume call with a session filter.
+// Microsoft's SDK waits for the service to confirm each outcome (receiver settle mode second). Consumer.Open does not.
 type messageLockWatch struct {
 	run      *workRun
 	held     map[int64]*heldMessage // by sequence number

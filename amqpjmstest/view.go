@@ -7,13 +7,12 @@ import (
 	"github.com/amqpjms/amqpjms"
 )
 
-// View returns m as a handler receives it from a Client, after its first delivery from the queue
-// "test". The View has the id, timestamp and defaults of a zero [amqpjms.Producer], and its Message
-// field is nil, as in every View from a Client. For a nil or invalid message, View returns the same
-// error as [amqpjms.Client.Send].
+// View returns m as a handler receives it from a Client, after its first delivery from the queue "test". The View has
+// the id, timestamp and defaults of a zero [amqpjms.Producer]. For a nil or invalid message, View returns the same error
+// as [amqpjms.Client.Send].
 //
-// Do not use Consumer.View to build a handler's argument. It sets View.Message, which a Client always leaves nil, so a
-// handler that reads that field would work only in the test.
+// The View's Message field is nil, as in every View from a Client. [amqpjms.Consumer.View] sets that field, so do not
+// use it to build a handler's argument: a handler that reads the field would work only in the test.
 func View(m *amqpjms.Message) (amqpjms.View, error) {
 	b := NewBroker()
 	defer b.Close()
