@@ -13,11 +13,14 @@ import (
 
 func TestExceptionsAreDocumented(t *testing.T) {
 	source := read(t, "exceptions.go")
-	cited := regexp.MustCompile(`(\w+) exception = "([^"#]+)#([^"]+)"`).FindAllStringSubmatch(source, -1)
+	cited := regexp.MustCompile(`(\w+) exception = "([^"#]+)#([^" ]+) ([^"]+)"`).FindAllStringSubmatch(source, -1)
 	require.NotEmpty(t, cited)
 	require.Len(t, cited, strings.Count(source, "exception ="))
+	seen := map[string]bool{}
 	for _, c := range cited {
-		constant, path, name := c[1], c[2], c[3]
+		constant, path, name, words := c[1], c[2], c[3], c[4]
+		assert.False(t, seen[words], "two exceptions have the words %s", words)
+		seen[words] = true
 		t.Run(constant, func(t *testing.T) {
 			text, err := os.ReadFile(filepath.Join("../../..", path))
 			require.NoError(t, err)
