@@ -20,7 +20,8 @@ import (
 // the Letter. An error from visit ends the listing, and is returned.
 //
 // DeadLetters returns nil only if visit has seen every letter that no other consumer holds. It fails if the connection
-// is lost, because a new one would start over. On RabbitMQ 3 and Azure Service Bus, the error matches [ErrUnsupported].
+// is lost, because a new one would start over. On RabbitMQ 3 and Azure Service Bus, the error matches [ErrUnsupported],
+// so use the broker's own tools there, or a Consume whose handler calls Resend.
 //
 // Artemis and Broker-J are listed with a browser. The other brokers need more:
 //
@@ -34,8 +35,6 @@ import (
 //   - A copy would lose nested AMQP 0-9-1 headers. Before RabbitMQ 4.3, the listing of a quorum queue therefore stops with
 //     an error at a letter that may have them, or is too large or malformed. Each try counts toward that letter's delivery
 //     limit, so more tries can duplicate or delete it. Keep such letters in a classic queue.
-//
-// On RabbitMQ 3 and Service Bus, use the broker's own tools, or a Consume whose handler calls Resend.
 func (c *Client) DeadLetters(ctx context.Context, queue Destination, visit func(Letter) error) error {
 	if visit == nil {
 		return errNilHandler()
@@ -276,6 +275,7 @@ const errUnlisted = reason("some letters are out of reach")
 //
 // If choose is nil, each letter with an Origin returns there. The exception is a safety copy from a quorum queue's last
 // delivery, whose Reason ends in "which may have succeeded". It stays, because a replay could repeat finished work.
+// To enforce a deadline on replayed messages, have the sender put it in a property, and check that in choose.
 //
 // Replay moves nothing if choose returns a topic, an exchange, a wildcard, a list, the dead-letter queue itself, or a queue
 // that is named like the topic of a subscriber's letter. The same holds for the bare name of an Artemis queue that may
@@ -283,7 +283,8 @@ const errUnlisted = reason("some letters are out of reach")
 // the error says so.
 //
 // Artemis drops a letter that is replayed to a subscription (a multicast queue), and after a divert, its own letter can
-// have one as its Origin. Replay asks the broker, and then moves nothing, but only if the user may manage the broker.
+// have one as its Origin. It also drops a letter for ADDRESS::QUEUE if the address is wrong. Replay asks the broker, and
+// then moves nothing, but only if the user may manage the broker.
 //
 // A letter moves as by [Client.Resend], so it keeps its id, and loses its user-id on RabbitMQ and Broker-J, and any nested
 // AMQP 0-9-1 headers. It also loses its expiration, its DeadLetter properties, and the property "retries", in which the
@@ -296,8 +297,7 @@ const errUnlisted = reason("some letters are out of reach")
 // Replay holds the letters that stay until it has passed the last chosen one. On Artemis, a lost connection counts toward
 // their delivery limit, so Replay returns an error instead of holding a letter for which that has happened 8 times.
 //
-// To enforce a deadline on replayed messages, have the sender put it in a property, and check that in choose. A broker's own
-// replay operation, retryMessages, skips the copies that a Client has sent to DeadLetter.
+// A broker's own replay operation, retryMessages, skips the copies that a Client has sent to DeadLetter.
 func (c *Client) Replay(ctx context.Context, queue Destination, choose func(Letter) Destination) (replayed int, err error) {
 	if choose == nil {
 		choose = originUnlessDone
