@@ -506,8 +506,12 @@ func (r *replay) transfer(ctx context.Context, k *connection, to Destination, mo
 	rest, stop = moves, verdict{fate: fateSent}
 	linger, cancel := outlast(k.ctx, ctx, leaveLimit) // so that a canceled replay leaves no letter in both queues
 	defer cancel()
-	p := pipeline{sender: s, linger: linger}
-	p.run(ctx, len(moves), encode, func(i int, v verdict) bool {
+	s.transferAll(ctx, len(moves), encode, func(i int, v verdict) bool {
+		if v.late != nil {
+			if final := v.late.await(linger); final.late == nil {
+				v = final
+			}
+		}
 		if v.fate == fateUnsent && r.failure == nil { // no later copy has started either
 			stop = v
 			return false

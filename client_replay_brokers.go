@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/amqpjms/amqpjms/internal/client/transport"
+	"github.com/amqpjms/amqpjms/internal/wildcard"
 )
 
 // This file keeps the letters that a listing or a replay passes over, in the way that each broker allows.
@@ -44,7 +45,7 @@ func (k *connection) checkArtemisQueue(to Destination) error {
 		})
 		written, _ := k.peer.Address(to) // the address has the prefix, unless the acceptor removes that
 		prefixed, _, _ := strings.Cut(written, "::")
-		if reachesOnArtemis(named, address) || reachesOnArtemis(prefixed, address) {
+		if wildcard.Artemis.Match(address, named) || wildcard.Artemis.Match(address, prefixed) {
 			address = ""
 		}
 	}
@@ -52,6 +53,9 @@ func (k *connection) checkArtemisQueue(to Destination) error {
 	case routing == "MULTICAST":
 		return invalid("replay to", to.brief(), "it is a subscription (a multicast queue), so Artemis would drop the letters: "+
 			"choose another queue, or Resend them to a Topic of that name")
+	case address != "" && !k.peer.namesOneQueue(address):
+		return invalid("replay to", to.brief(), "the queue's address is a wildcard, so Artemis would drop the letters: "+
+			"name it ADDRESS::QUEUE, with an address that matches "+quote(address))
 	case address != "":
 		return invalid("replay to", to.brief(), "the queue's address has another name, so Artemis would drop the letters: name it "+quote(address+"::"+name))
 	}

@@ -321,7 +321,7 @@ func TestReplayRefusesTargetBeforeAnythingMoves(t *testing.T) {
 		"a topic's name":    {amqpjms.Queue.Named("news"), "its topic's name"},
 		"another address":   {amqpjms.Queue.Named("app.dead"), `name it "app::app.dead"`},
 		"a wrong address":   {amqpjms.Queue.Named("ap::app.dead"), `name it "app::app.dead"`},
-		"another wildcard":  {amqpjms.Queue.Named("ordrs.eu::all"), `name it "orders.#::all"`},
+		"another wildcard":  {amqpjms.Queue.Named("ordrs.eu::all"), `matches "orders.#"`},
 		"a subscription":    {amqpjms.Queue.Named("sales::billing"), "multicast"},
 		"a diverted letter": {amqpjms.Queue.Named("diverted"), "ADDRESS::QUEUE"},
 	}, func(t *testing.T, g *rig, row row) {
