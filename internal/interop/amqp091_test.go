@@ -35,6 +35,9 @@ import (
 // Watermill's default marshaler keeps refusing a message with those numeric headers, unless a wrapper drops all headers that
 // are not strings. Reply drops a reply to Spring AMQP's reply-to EXCHANGE/KEY, but a responder can Send it to the topic
 // /exchanges/EXCHANGE/KEY instead. No test runs either workaround.
+//
+// In one trial on Broker-J, a message from an AMQP 0-9-1 sender silently stayed in its queue if a header was a list or
+// table. A decimal header froze the consumer's connection.
 func amqp091Features() []feature {
 	fs := []feature{
 		{name: "AMQP 0-9-1 asks with its own queue, Go replies", run: func(t *testing.T, s *site) (d diff) {

@@ -139,6 +139,8 @@ func (s protocolSite) rabbitRecipes(t *testing.T) {
 		c.send(t, q.producer(), m)
 		assert.JSONEq(t, `{"body": "a", "app_id": "g1", "type": null}`, s.basic091(t, q.destination.Name))
 	})
+	// A decimal in an AMQP 0-9-1 header makes RabbitMQ disconnect the queue's consumers again and again. Remove that
+	// message with a 0-9-1 client, and have the publisher send a string.
 	t.Run("AMQP 0-9-1 decimal", func(t *testing.T) {
 		q, victim := s.ownQueue(t), s.service(t)
 		s.basic091(t, q.destination.Name, `{"headers": {"price": 1.5}}`, "decimal")

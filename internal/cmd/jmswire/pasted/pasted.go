@@ -14,6 +14,8 @@
 //
 // Several dumps in a file must each start at offset 0. These cannot be read: od -a, several formats of od at once, rows
 // of more than 4,096 characters, and * lines that expand beyond 16 MiB. With od -c, keep the offsets, or a row can be skipped.
+//
+// Text in any other encoding is unsupported, because jmswire does not guess at encodings.
 package pasted
 
 import (
