@@ -673,9 +673,9 @@ func (l *letterLink) hold(d transport.Delivery) {
 }
 
 // releaseAll returns the held and the unread messages to the queue. If that fails, the end of the link returns them, but
-// brokers count that as a failed delivery.
+// brokers count that as a failed delivery. Classic does not count a detach, so there the letters are left to it.
 func (l *letterLink) releaseAll() {
-	if l.from.Browse {
+	if l.from.Browse || l.conn.peer.stallsOnManyReleases() && l.conn.isIdentified() {
 		return
 	}
 	if l.hasCredit() { // or the released messages would come back

@@ -639,6 +639,10 @@ func rabbitSourceKind(v version, distributionMode string, capabilities []string)
 
 // The code below holds what is known of the products' dead-letter queues.
 
+// stallsOnManyReleases reports whether the peer needs quadratic time for messages that a link without credit releases.
+// Classic queues each for the same link again, and walks that queue after every release (AmqpSender.settle).
+func (p *Peer) stallsOnManyReleases() bool { return p.Product == productActiveMQ }
+
 // routesByAddress reports whether the peer takes a link's target for an address, and drops a message if that address has
 // no queue, although a queue of that name exists.
 func (p *Peer) routesByAddress() bool { return p.Product == productArtemis }

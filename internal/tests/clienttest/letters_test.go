@@ -484,6 +484,8 @@ func TestListingOnClassicGoesOnAfterAMarkerThatOvertakes(t *testing.T) {
 		g.dial()
 		g.storeLetters(received, "a", "b")
 		require.Len(t, must(g.list()), 102)
+		require.Zero(t, g.frames("disposition", string(amqptest.Released()[:3])), "Classic stalls on many releases")
+		require.Len(t, g.stored(received), 102)
 	})
 }
 
