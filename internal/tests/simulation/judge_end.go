@@ -85,7 +85,7 @@ func (w *world) unfinished() (what string, _ *message) {
 			return c.name + " has not started", nil
 		case c.ending != stays:
 			return c.name + " has not stopped", nil
-		case c.callsLeft > c.callsWithoutRoom():
+		case c.callsLeft > 0:
 			return fmt.Sprintf("%d calls of %s have not returned", c.callsLeft, c.name), nil
 		}
 		for _, j := range c.jobs {
@@ -100,18 +100,6 @@ func (w *world) unfinished() (what string, _ *message) {
 		}
 	}
 	return "", nil
-}
-
-// callsWithoutRoom counts the calls that must wait until the end, because they have no deadline, and messages that were set
-// aside fill their queue.
-func (c *client) callsWithoutRoom() (n int) {
-	for k := range c.openCalls {
-		q := c.queues[k.messages[0].to.name]
-		if k.deadline == 0 && q.limit > 0 && q.bytes >= q.limit && !q.hasWork() {
-			n++
-		}
-	}
-	return n
 }
 
 // holdsSetAside reports whether a connection is still at work on a message that counts as finished, because an earlier link

@@ -84,8 +84,7 @@ func (w *world) judgeDone(j *job) {
 	if j.limit > 0 && !j.untilEmpty {
 		j.fulfilled = true
 	}
-	// After refused commits, a job gives up on an input without running its handler again, so the outcomes count too.
-	if !j.untilEmpty || j.limit > 0 && max(j.finished, j.settled+j.requeued) >= j.limit {
+	if !j.untilEmpty || j.limit > 0 && j.finished >= j.limit {
 		return
 	}
 	if j.lastLink.hasSetAside() {
