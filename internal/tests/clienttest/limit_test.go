@@ -1,0 +1,88 @@
+package clienttest
+
+import (
+	"context"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/require"
+)
+
+// Broker-J keeps a message that was given up, and offers it to each new link.
+func TestLimitCountsAKeptMessageOnce(t *testing.T) {
+	type row struct {
+		failsFor time.Duration
+		handled  string
+	}
+	withRigs(t, map[string]row{
+		"it fails on each link":       {failsFor: time.Hour, handled: "b c"},
+		"it succeeds on its link":     {failsFor: 100 * time.Millisecond, handled: "a b c"},
+		"it succeeds on a later link": {failsFor: 5100 * time.Millisecond, handled: "a b c"},
+	}, func(t *testing.T, g *rig, row row) {
+		g.broker.Product, g.broker.RequeuesRejected, g.broker.Redeliver = brokerJProduct, true, counted
+		publish := func(texts ...string) {
+			for _, text := range texts { // one id for all, which must not make them count as one
+				g.broker.Publish("q", must((&amqp.Message{Value: text, Properties: &amqp.MessageProperties{MessageID: "id"}}).MarshalBinary()))
+			}
+		}
+		g.dial()
+		publish("a")
+		start := time.Now()
+		ended := g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 3}, func(_ context.Context, v amqpjms.View) error {
+			if textIn(v) == "a" && time.Since(start) < row.failsFor {
+				return amqpjms.Permanent(io.EOF)
+			}
+			return nil
+		})
+		for range 2 {
+			time.Sleep(5 * time.Second)
+			g.broker.Cut()
+		}
+		time.Sleep(5 * time.Second)
+		require.Empty(t, ended, "one message is not three")
+		publish("b", "c", "d")
+		require.NoError(t, <-ended)
+		require.Equal(t, row.handled, g.handled.String())
+		require.Contains(t, g.queued("q"), "d")
+	})
+}
+
+// Two kept messages with the same bytes count as two, also when both succeed on a later link.
+func TestLimitCountsEachOfTwoKeptTwinsOnce(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Product, g.broker.RequeuesRejected, g.broker.Redeliver = brokerJProduct, true, counted
+		g.dial()
+		g.publish("q", "a", "a")
+		start := time.Now()
+		ended := g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 3}, func(context.Context, amqpjms.View) error {
+			if time.Since(start) < 5*time.Second {
+				return amqpjms.Permanent(io.EOF)
+			}
+			return nil
+		})
+		time.Sleep(5 * time.Second)
+		g.broker.Cut()
+		time.Sleep(time.Minute)
+		require.Empty(t, ended, "two messages are not three")
+		g.publish("q", "b", "c")
+		require.NoError(t, <-ended)
+		require.Equal(t, "a a b", g.handled.String())
+	})
+}
+
+// A message on its first delivery is a new one, whatever its bytes.
+func TestLimitCountsATwinOfAKeptMessage(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.broker.Product = brokerJProduct
+		g.dial()
+		g.publish("q", "a")
+		ended := g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 2}, failFor("a", amqpjms.Permanent(io.EOF)))
+		time.Sleep(time.Minute)
+		g.publish("q", "a", "b")
+		require.NoError(t, <-ended)
+		require.Equal(t, []string{"b"}, g.queued("q"))
+	})
+}
