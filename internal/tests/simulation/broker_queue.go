@@ -19,6 +19,7 @@ type queue struct {
 	places      int
 	bytes       int             // of the entries
 	uncommitted map[*client]int // bytes
+	filledAt    time.Duration   // when bytes last reached the limit
 	deleted     bool
 	blocked     bool // a fault makes it act as a full queue
 
@@ -70,6 +71,9 @@ func (q *queue) store(e *entry) {
 	}
 	q.places++
 	e.place, q.ready = q.places, append(q.ready, e)
+	if q.bytes < q.limit && q.bytes+e.bytes >= q.limit {
+		q.filledAt = q.now()
+	}
 	q.entries[e], q.bytes = true, q.bytes+e.bytes
 	if q.kind == small && len(q.ready) == 1 {
 		q.after(q.pace, q.consumeAtBroker)

@@ -27,11 +27,12 @@ type client struct {
 
 	jobs                   map[string]*job // by name
 	callsLeft              int
+	openCalls              map[*call]bool // those of them that have begun
 	stopping, killed, gone bool
 }
 
 func (w *world) newClient(plan *clientPlan) *client {
-	c := &client{world: w, clientPlan: plan, jobs: map[string]*job{}, callsLeft: len(plan.calls)}
+	c := &client{world: w, clientPlan: plan, jobs: map[string]*job{}, callsLeft: len(plan.calls), openCalls: map[*call]bool{}}
 	for _, f := range w.faults {
 		if f.client == plan {
 			c.faults = append(c.faults, &f)

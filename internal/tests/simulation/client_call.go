@@ -27,6 +27,7 @@ func (c *client) call(ctx context.Context, plan callPlan) {
 	}
 	c.locked(func() {
 		c.upset(c.now())
+		c.openCalls[k] = true
 		c.event(first.label, "%s calls %s for %d messages from %s on, with a deadline of %v", c.name, plan.method, len(plan.messages), first.label, plan.deadline)
 	})
 	switch plan.method {
@@ -47,6 +48,7 @@ func (c *client) call(ctx context.Context, plan callPlan) {
 	k.expired = ctx.Err() != nil
 	c.locked(func() {
 		c.event(first.label, "%s of %s returns %v", plan.method, first.label, k.err)
+		delete(c.openCalls, k)
 		c.judgeCall(k)
 	})
 }

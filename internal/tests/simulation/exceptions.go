@@ -44,6 +44,7 @@ const (
 	// Rule 5.
 	closedSenderKeepsSession exception = "client_sender.go#senderCache (closed sender keeps session)"
 	eachJobCountsAnew        exception = "docs/troubleshooting.md#a-transaction-fails (each job counts anew)"
+	fullQueueBlocksSend      exception = "docs/troubleshooting.md#the-broker-is-full (full queue blocks send)"
 	emptyNeedsAnswer         exception = "docs/troubleshooting.md#a-job-ends-too-early-or-too-late (empty needs answer)"
 
 	// Rule 6.

@@ -3,6 +3,7 @@ package simulation
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -85,7 +86,7 @@ func (w *world) unfinished() (what string, _ *message) {
 			return c.name + " has not started", nil
 		case c.ending != stays:
 			return c.name + " has not stopped", nil
-		case c.callsLeft > 0:
+		case c.callsLeft > c.callsWithoutRoom():
 			return fmt.Sprintf("%d calls of %s have not returned", c.callsLeft, c.name), nil
 		}
 		for _, j := range c.jobs {
@@ -100,6 +101,25 @@ func (w *world) unfinished() (what string, _ *message) {
 		}
 	}
 	return "", nil
+}
+
+// callsWithoutRoom counts the calls that must wait for good, because they have no deadline and still need room that nobody
+// will make. Transact is not among them, because it has a time limit of its own.
+func (c *client) callsWithoutRoom() (n int) {
+	for k := range c.openCalls {
+		if c.allows(fullQueueBlocksSend, k.deadline == 0 && k.method != transact && slices.ContainsFunc(k.messages, k.isLockedOut)) {
+			n++
+		}
+	}
+	return n
+}
+
+// isLockedOut reports whether a message has yet to enter a queue that is full of messages which consumers have set aside.
+// A call that had room for long, and did not use it, is not excused.
+func (k *call) isLockedOut(m *message) bool {
+	q := k.client.queues[m.to.name]
+	hadRoom := q.filledAt > max(k.began, k.client.disturbedUntil)+blockedAfter
+	return !m.hasArrived() && q.limit > 0 && q.bytes >= q.limit && !q.hasWork() && !hadRoom
 }
 
 // holdsSetAside reports whether a connection is still at work on a message that counts as finished, because an earlier link
@@ -124,6 +144,11 @@ func (w *world) judgeRest() {
 		}
 	}
 	w.sleep(tidyLimit)
+	for _, c := range w.clients {
+		if !c.gone && len(c.openCalls) > c.callsWithoutRoom() {
+			w.fail(workEnds, nil, "a call of %s still waits, but not for room", c.name)
+		}
+	}
 	for c := range w.connections {
 		for id, tx := range c.transactions {
 			if !wasOpen[tx] && c.holdsSetAside() {
