@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
 	"github.com/stretchr/testify/require"
 )
 
@@ -27,6 +28,13 @@ func TestJudgeLetsASendWaitForAQueueOfSetAsideMessages(t *testing.T) {
 	report, _ = judged(t, s)
 	require.Contains(t, report, "1 calls of A have not returned", "a call must return once its message has arrived")
 
+	s, sent = plan(1)
+	second := s.add("m2", sent.to, 10)
+	second.arrivals = 1
+	s.clients[0].calls = append(s.clients[0].calls, callPlan{method: send, after: time.Second, messages: []*message{second}})
+	report, _ = judged(t, s)
+	require.Contains(t, report, "calls of A have not returned", "one call does not excuse another")
+
 	s, sent = plan(1 << 20)
 	report, allowed = judged(t, s)
 	require.Empty(t, report)
@@ -35,30 +43,28 @@ func TestJudgeLetsASendWaitForAQueueOfSetAsideMessages(t *testing.T) {
 }
 
 func TestJudgeExcusesOnlyACallThatCannotGetRoom(t *testing.T) {
-	type state struct {
-		call  *call
-		queue *queue
-		kept  *message
-	}
 	for name, row := range map[string]struct {
-		change  func(state)
+		change  func(*call, *queue)
 		excused int
 	}{
-		"it waits for good":           {func(state) {}, 1},
-		"the queue has room":          {func(s state) { s.queue.bytes-- }, 0},
-		"a consumer will make room":   {func(s state) { s.kept.setAside = false }, 0},
-		"it has a deadline":           {func(s state) { s.call.deadline = time.Second }, 0},
-		"it is a transaction":         {func(s state) { s.call.method = transact }, 0},
-		"the queue filled much later": {func(s state) { s.queue.filledAt = time.Minute }, 0},
+		"it waits for good":         {func(*call, *queue) {}, 1},
+		"the queue has room":        {func(_ *call, q *queue) { q.bytes-- }, 0},
+		"the queue has no limit":    {func(_ *call, q *queue) { q.limit = 0 }, 0},
+		"a consumer will make room": {func(_ *call, q *queue) { q.entries[&entry{message: &message{}}] = true }, 0},
+		"it has no link":            {func(_ *call, q *queue) { q.senders[0].conn.socket.client = &client{} }, 0},
+		"it has a deadline":         {func(k *call, _ *queue) { k.deadline = time.Second }, 0},
+		"it is a transaction":       {func(k *call, _ *queue) { k.method = transact }, 0},
+		"it had room for 5 s":       {func(_ *call, q *queue) { q.filledAt = 5 * time.Second }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			plan, kept := &queuePlan{name: "in", limit: 10}, &message{}
 			kept.setAside = true
 			q := &queue{queuePlan: plan, bytes: plan.limit, entries: map[*entry]bool{{message: kept}: true}}
 			c := &client{world: &world{queues: map[string]*queue{plan.name: q}, allowed: map[exception]bool{}}}
+			q.addSender(&connection{socket: &socket{client: c}}, &protocol.Link{})
 			k := &call{callPlan: callPlan{method: send, messages: []*message{{to: plan}}}, client: c}
 			c.openCalls = map[*call]bool{k: true}
-			row.change(state{k, q, kept})
+			row.change(k, q)
 			require.Equal(t, row.excused, c.callsWithoutRoom())
 		})
 	}

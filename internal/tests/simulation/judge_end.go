@@ -115,11 +115,12 @@ func (c *client) callsWithoutRoom() (n int) {
 }
 
 // isLockedOut reports whether a message has yet to enter a queue that is full of messages which consumers have set aside.
-// A call that had room for long, and did not use it, is not excused.
+// The call must have a link that waits for credit, and must not have let room go unused.
 func (k *call) isLockedOut(m *message) bool {
 	q := k.client.queues[m.to.name]
 	hadRoom := q.filledAt > max(k.began, k.client.disturbedUntil)+blockedAfter
-	return !m.hasArrived() && q.limit > 0 && q.bytes >= q.limit && !q.hasWork() && !hadRoom
+	awaitsCredit := slices.ContainsFunc(q.senders, func(s *sender) bool { return s.conn.socket.client == k.client && s.link.Credit() <= 0 })
+	return !m.hasArrived() && q.limit > 0 && q.bytes >= q.limit && !q.hasWork() && awaitsCredit && !hadRoom
 }
 
 // holdsSetAside reports whether a connection is still at work on a message that counts as finished, because an earlier link
