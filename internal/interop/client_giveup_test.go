@@ -54,6 +54,33 @@ func TestUntilEmptyEndsAfterRejectionsOnBrokerJ(t *testing.T) {
 	})
 }
 
+// Broker-J offers the poison message to each new link.
+func TestLimitCountsAKeptMessageOnceOnBrokerJ(t *testing.T) {
+	t.Parallel()
+	s := installedBrokerJ().site(t)
+	producer, q := s.service(t), s.node(t, "queue")
+	consumer, proxy := s.serviceBehind(t, withoutTaps)
+	producer.sendTexts(t, q, "poison")
+	givenUp := make(chan bool, 100)
+	in := consumer.start(t, q.consumer(), amqpjms.ConsumeOptions{Limit: 2, Settled: func(amqpjms.View, error) { givenUp <- true }},
+		func(ctx context.Context, v amqpjms.View) error {
+			if textIn(v) == "poison" {
+				return refuseAll(ctx, v)
+			}
+			return nil
+		})
+	for link := range int32(3) {
+		in.attached(t, link+1).expect(t, "poison")
+		<-givenUp
+		if link < 2 {
+			proxy.cut()
+		}
+	}
+	producer.sendTexts(t, q, "healthy")
+	for textIn(in.next(t)) != "healthy" {
+	}
+}
+
 func TestClientGivesUpOnAnUnsendableOutput(t *testing.T) {
 	s := installedArtemis().site(t)
 	c, q, out, dead := s.service(t), s.node(t, "queue"), s.node(t, "out"), s.node(t, "dead")

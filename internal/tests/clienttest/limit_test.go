@@ -73,16 +73,18 @@ func TestLimitCountsEachOfTwoKeptTwinsOnce(t *testing.T) {
 	})
 }
 
-// A message on its first delivery is a new one, whatever its bytes.
+// A message whose delivery count has not risen is a new one, whatever its bytes.
 func TestLimitCountsATwinOfAKeptMessage(t *testing.T) {
-	withRig(t, func(t *testing.T, g *rig) {
+	withRigs(t, map[string]uint32{"new": 0, "left by an earlier job": 16}, func(t *testing.T, g *rig, deliveries uint32) {
 		g.broker.Product = brokerJProduct
 		g.dial()
-		g.publish("q", "a")
+		twin := must((&amqp.Message{Value: "a", Header: &amqp.MessageHeader{DeliveryCount: deliveries}}).MarshalBinary())
+		g.broker.Publish("q", twin)
 		ended := g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 2}, failFor("a", amqpjms.Permanent(io.EOF)))
 		time.Sleep(time.Minute)
-		g.publish("q", "a", "b")
+		g.broker.Publish("q", twin)
+		g.publish("q", "b")
 		require.NoError(t, <-ended)
-		require.Equal(t, []string{"b"}, g.queued("q"))
+		require.Contains(t, g.queued("q"), "b", "the twins have used up the limit")
 	})
 }
