@@ -127,7 +127,7 @@ func (c *classicKeeper) missing() error {
 			"allow this user to send to it, or replay letters to make room: %v", asCause(c.sendErr)))
 	}
 	return errUnlisted.mark(errors.New("the listing is incomplete, because the letters exceed the broker's memory, or another consumer takes them: " +
-		"stop that consumer, raise the broker's memory limit, or replay in several runs while a service consumes what they move"))
+		"stop that consumer, raise the broker's memory limit, or replay in several runs, while your service consumes the replayed messages"))
 }
 
 // A rabbitKeeper serves RabbitMQ 4, which has no browser. It holds the letters of a classic queue, and hands a quorum queue
