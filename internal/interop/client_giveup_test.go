@@ -71,7 +71,7 @@ func TestLimitCountsAKeptMessageOnceOnBrokerJ(t *testing.T) {
 		})
 	for link := range int32(3) {
 		in.attached(t, link+1).expect(t, "poison")
-		<-givenUp
+		arrival(t, givenUp)
 		if link < 2 {
 			proxy.cut()
 		}

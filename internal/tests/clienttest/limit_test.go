@@ -75,16 +75,69 @@ func TestLimitCountsEachOfTwoKeptTwinsOnce(t *testing.T) {
 
 // A message whose delivery count has not risen is a new one, whatever its bytes.
 func TestLimitCountsATwinOfAKeptMessage(t *testing.T) {
-	withRigs(t, map[string]uint32{"new": 0, "left by an earlier job": 16}, func(t *testing.T, g *rig, deliveries uint32) {
+	withRigs(t, map[string]uint32{"new": 0, "left by an earlier job": 5}, func(t *testing.T, g *rig, deliveries uint32) {
 		g.broker.Product = brokerJProduct
 		g.dial()
-		twin := must((&amqp.Message{Value: "a", Header: &amqp.MessageHeader{DeliveryCount: deliveries}}).MarshalBinary())
-		g.broker.Publish("q", twin)
-		ended := g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 2}, failFor("a", amqpjms.Permanent(io.EOF)))
+		g.broker.Publish("q", deliveredBefore("a", deliveries))
+		var seen []string
+		ended := g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 2}, func(_ context.Context, v amqpjms.View) error {
+			seen = append(seen, textIn(v))
+			return amqpjms.Permanent(io.EOF)
+		})
 		time.Sleep(time.Minute)
-		g.broker.Publish("q", twin)
+		g.broker.Publish("q", deliveredBefore("a", deliveries))
 		g.publish("q", "b")
 		require.NoError(t, <-ended)
-		require.Contains(t, g.queued("q"), "b", "the twins have used up the limit")
+		require.Equal(t, []string{"a", "a"}, seen)
+		require.Equal(t, []string{"b"}, g.queued("q"), "the twins have used up the limit")
 	})
+}
+
+// Each row lists the delivery counts with which messages of the same bytes arrive, a minute apart. They are two messages.
+func TestLimitTellsKeptTwinsApartInAnyOrder(t *testing.T) {
+	withRigs(t, map[string][]uint32{
+		"the older one returns first":   {5, 0, 6, 1},
+		"the younger one returns first": {5, 0, 1, 6},
+		"they change places":            {5, 0, 6, 1, 2, 7, 8, 3},
+	}, func(t *testing.T, g *rig, deliveries []uint32) {
+		g.broker.Product = brokerJProduct
+		g.dial()
+		ended := g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 3}, failFor("a", amqpjms.Permanent(io.EOF)))
+		for _, n := range deliveries {
+			g.broker.Publish("q", deliveredBefore("a", n))
+			time.Sleep(time.Minute)
+		}
+		require.Empty(t, ended, "two messages are not three")
+		g.publish("q", "b", "c")
+		require.NoError(t, <-ended)
+		require.Equal(t, "b", g.handled.String())
+	})
+}
+
+// Broker-J shows the sender's delivery count on the first delivery, and its own count afterwards.
+func TestLimitCountsAKeptMessageOnceIfItsDeliveryCountFalls(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		var own uint32
+		g.broker.Product, g.broker.RequeuesRejected = brokerJProduct, true
+		g.broker.Redeliver = func([]byte, bool) []byte { own++; return deliveredBefore("a", own) }
+		g.dial()
+		g.broker.Publish("q", deliveredBefore("a", 5))
+		start := time.Now()
+		ended := g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 2}, func(context.Context, amqpjms.View) error {
+			if time.Since(start) < 100*time.Millisecond {
+				return amqpjms.Permanent(io.EOF)
+			}
+			return nil
+		})
+		time.Sleep(time.Minute)
+		require.Empty(t, ended, "one message is not two")
+		g.publish("q", "b", "c")
+		require.NoError(t, <-ended)
+		require.Equal(t, "a b", g.handled.String())
+	})
+}
+
+// deliveredBefore encodes a text whose header counts so many earlier deliveries.
+func deliveredBefore(text string, times uint32) []byte {
+	return must((&amqp.Message{Value: text, Header: &amqp.MessageHeader{DeliveryCount: times}}).MarshalBinary())
 }
