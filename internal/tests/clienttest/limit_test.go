@@ -116,7 +116,7 @@ func TestLimitTellsKeptTwinsApartInAnyOrder(t *testing.T) {
 
 // Broker-J shows the sender's delivery count on the first delivery, and its own count afterwards.
 func TestLimitCountsAKeptMessageOnceIfItsDeliveryCountFalls(t *testing.T) {
-	withRig(t, func(t *testing.T, g *rig) {
+	withRigs(t, map[string]bool{"on its link": false, "on a later link": true}, func(t *testing.T, g *rig, cut bool) {
 		var own uint32
 		g.broker.Product, g.broker.RequeuesRejected = brokerJProduct, true
 		g.broker.Redeliver = func([]byte, bool) []byte { own++; return deliveredBefore("a", own) }
@@ -129,6 +129,10 @@ func TestLimitCountsAKeptMessageOnceIfItsDeliveryCountFalls(t *testing.T) {
 			}
 			return nil
 		})
+		if cut {
+			time.Sleep(30 * time.Millisecond)
+			g.broker.Cut()
+		}
 		time.Sleep(time.Minute)
 		require.Empty(t, ended, "one message is not two")
 		g.publish("q", "b", "c")
