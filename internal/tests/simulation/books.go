@@ -53,8 +53,9 @@ type record struct {
 
 // A lastDelivery is the last one that a default quorum queue allows.
 type lastDelivery struct {
-	job *job
-	at  time.Duration
+	job     *job
+	at      time.Duration
+	unheard bool // the connection had already ended for the Client, which the broker had not noticed
 }
 
 func (m *message) noteFailure(err error, now time.Duration) {
@@ -110,7 +111,7 @@ type withheld struct {
 func (w *world) noteDelivery(r *receiver, e *entry) {
 	e.holder, r.mostHeld = r, max(r.mostHeld, len(r.unsettled))
 	if r.job != nil && w.copiesAtLimit() && e.returns == w.deliveryLimit-1 {
-		e.lastDelivery = &lastDelivery{r.job, w.now()}
+		e.lastDelivery = &lastDelivery{r.job, w.now(), r.conn.socket.failed}
 	}
 	if e.group != "" && r.firstGroupAt == 0 {
 		r.firstGroupAt = math.MaxInt64

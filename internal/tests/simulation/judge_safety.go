@@ -89,7 +89,7 @@ func (w *world) judgeLastCopy(m *message) {
 	}
 	c := last.job.client
 	troubleEnd := max(c.disturbedUntil, w.alarmUntil, w.manager.until, w.queues[m.to.safety.name].blockedUntil)
-	if !w.allows(lastCopyFails, troubleEnd > 0 && troubleEnd+redeclareLimit >= last.at || w.transferTime() >= safetyCopyLimit) {
+	if !w.allows(lastCopyFails, last.unheard || troubleEnd > 0 && troubleEnd+redeclareLimit >= last.at || w.transferTime() >= safetyCopyLimit) {
 		w.fail(copiesAreRight, m, "%s has not copied %s in its last delivery, although nothing has hindered that", last.job.name, m.label)
 	}
 }

@@ -26,6 +26,23 @@ func TestQuorumQueueDropsAMessageAfterItsCopy(t *testing.T) {
 	require.False(t, allowed[lastCopyFails])
 }
 
+// The broker notices A's death after a minute, and gives the message to B, whose death it has not noticed yet.
+func TestOnlyALiveClientMustCopyALastDelivery(t *testing.T) {
+	for _, b := range []clientPlan{{ending: stays}, {ending: isKilled, stop: 3 * time.Second}} {
+		s, m := withSafetyQueue(0)
+		m.returnedBefore, m.takes = 19, 10*time.Second
+		a := s.clients[0]
+		a.ending, a.stop = isKilled, 2*time.Second
+		b.name, b.start, b.consumers = "B", time.Second, a.consumers
+		s.clients = append(s.clients, &b)
+		report, allowed := judged(t, s)
+		require.Empty(t, report)
+		require.Equal(t, "B", m.lastDelivery.job.client.name)
+		require.Equal(t, b.ending == stays, m.hasLastCopy)
+		require.Equal(t, b.ending == isKilled, allowed[lastCopyFails])
+	}
+}
+
 func TestPoisonWaitsForTheManagementNode(t *testing.T) {
 	for _, ignores := range []bool{false, true} {
 		s, m := withSafetyQueue(0)
