@@ -73,7 +73,8 @@ func TestLimitCountsEachOfTwoKeptTwinsOnce(t *testing.T) {
 	})
 }
 
-// A message on its first delivery, or with an unchanged delivery count, is a new one, whatever its bytes.
+// A twin of a kept message counts as new if it is on its first delivery or has the same delivery count, unless the run
+// takes it for a redelivery.
 func TestLimitCountsATwinOfAKeptMessage(t *testing.T) {
 	const setAside = 16
 	rows := map[string]uint32{"new": 0, "left by an earlier job": 5, "set aside by an earlier job": setAside}
