@@ -1,6 +1,6 @@
 module github.com/amqpjms/amqpjms
 
-go 1.25.0
+go 1.27.0
 
 require (
 	github.com/Azure/go-amqp v1.7.0

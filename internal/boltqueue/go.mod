@@ -1,6 +1,6 @@
 module github.com/amqpjms/amqpjms/internal/boltqueue
 
-go 1.25.0
+go 1.27.0
 
 require (
 	github.com/stretchr/testify v1.11.1
