@@ -134,7 +134,7 @@ func ask091(t *testing.T, s *site, questions node, replyTo string) func() asked 
 	}
 }
 
-const pikaVersion = "1.4.4"
+const pikaVersion = "1.5.2"
 
 // pika returns a Python interpreter with pika, an AMQP 0-9-1 client. The first call creates its
 // environment.
