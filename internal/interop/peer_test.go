@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 func buildJava() error {
 	for _, tool := range []string{"java", "javac", "mvn"} {
 		if _, err := exec.LookPath(tool); err != nil {
-			return fmt.Errorf("the live tests need a Java development kit, 17 or later, and Maven: install openjdk-17-jdk-headless and maven (%w)", err)
+			return fmt.Errorf("the live tests need a Java development kit, 25 or later, and Maven 3.10 (%w)", err)
 		}
 	}
 	if out, err := exec.Command("java/build.sh").CombinedOutput(); err != nil {

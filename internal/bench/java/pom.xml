@@ -14,15 +14,15 @@
   <packaging>jar</packaging>
 
   <properties>
-    <maven.compiler.release>17</maven.compiler.release>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
-    <qpid-jms.version>2.10.0</qpid-jms.version>
-    <broker-j.version>9.2.1</broker-j.version>
-    <artemis.version>2.55.0</artemis.version>
-    <activemq.version>6.3.1</activemq.version>
+    <qpid-jms.version>2.11.0</qpid-jms.version>
+    <broker-j.version>10.1.0</broker-j.version>
+    <artemis.version>2.58.0</artemis.version>
+    <activemq.version>6.4.1</activemq.version>
     <jmh.version>1.37</jmh.version>
-    <byte-buddy.version>1.17.5</byte-buddy.version>
-    <slf4j.version>2.0.17</slf4j.version>
+    <byte-buddy.version>1.18.18</byte-buddy.version>
+    <slf4j.version>2.0.20</slf4j.version>
   </properties>
 
   <dependencies>
@@ -83,12 +83,12 @@
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-resources-plugin</artifactId>
-        <version>3.3.1</version>
+        <version>3.5.0</version>
       </plugin>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-compiler-plugin</artifactId>
-        <version>3.13.0</version>
+        <version>3.16.0</version>
         <configuration>
           <annotationProcessorPaths>
             <path>
@@ -98,8 +98,8 @@
             </path>
           </annotationProcessorPaths>
           <compilerArgs>
-            <!-- JMH's processor handles only its own annotations. -->
-            <arg>-Xlint:all,-processing</arg>
+            <!-- JMH's processor handles only its own annotations, and the stubs pass themselves to Broker-J. -->
+            <arg>-Xlint:all,-processing,-this-escape</arg>
             <arg>-Werror</arg>
           </compilerArgs>
         </configuration>
@@ -107,7 +107,7 @@
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-dependency-plugin</artifactId>
-        <version>3.8.1</version>
+        <version>3.11.0</version>
         <executions>
           <execution>
             <id>lib</id>
