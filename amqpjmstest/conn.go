@@ -145,8 +145,7 @@ func explained(err error) []byte { return protocol.Explained(conditionOf(err), e
 
 // conditionOf returns the condition with which the broker refuses a link or rejects a message.
 func conditionOf(err error) string {
-	var r refusal
-	if errors.As(err, &r) {
+	if r, ok := errors.AsType[refusal](err); ok {
 		return r.condition
 	}
 	return "amqp:invalid-field"

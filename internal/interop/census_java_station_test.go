@@ -45,7 +45,7 @@ func (s *javaStation) attach() {
 	s.queue = "census." + rand.Text()
 	_, _ = s.app.do(s.t, command{Op: "close"}) // fails if the broker has closed the connection
 	s.app.connect(s.t, s.appURL)
-	s.app.must(s.t, command{Op: "subscribe", Consumer: s.queue, Destination: ptr(destination("queue", s.queue))})
+	s.app.must(s.t, command{Op: "subscribe", Consumer: s.queue, Destination: new(destination("queue", s.queue))})
 	var err error
 	s.sender, err = s.broker.bareSender(s.hostPort, s.broker.address(s.t, amqpjms.Queue.Named(s.queue)))
 	require.NoError(s.t, err)
@@ -110,7 +110,7 @@ var errUnreadable = errors.New("the application cannot read the message")
 func (s *javaStation) receive(c sample) (_ *view, err error) {
 	for range 2 { // a call that is waiting when its consumer closes returns null, and only the next call throws
 		var got answer
-		got, err = s.app.do(s.t, command{Op: "receive", Consumer: s.queue, Timeout: ptr(3 * patience.Milliseconds())})
+		got, err = s.app.do(s.t, command{Op: "receive", Consumer: s.queue, Timeout: new(3 * patience.Milliseconds())})
 		switch m := got.Message; {
 		case err != nil && strings.HasPrefix(err.Error(), "read:"), m != nil && m.Body.T == "error":
 			return nil, errUnreadable

@@ -65,7 +65,7 @@ func replayRoutes(t *testing.T, b broker, hostPort string, routes []artemisRoute
 				const exclusive = true
 				admin.call("broker", "createDivert", named("@-divert"), named("@-divert"), named("@-diverted"), named("@"), exclusive, nil, nil, routing)
 				if to := r.sentTo.Kind.Named(named(r.sentTo.Name)); sender == "core" {
-					core.send(t, destination(to.Kind.String(), to.Name), message{Body: ptr(jms(t.Name()))})
+					core.send(t, destination(to.Kind.String(), to.Name), message{Body: new(jms(t.Name()))})
 				} else {
 					c.send(t, amqpjms.Producer{Destination: to}, amqpjms.NewText(t.Name()))
 				}

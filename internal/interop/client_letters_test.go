@@ -115,7 +115,7 @@ func TestListingOfQuorumQueueLosesNothing(t *testing.T) {
 		c, dead, other := s.service(t), s.strictQuorumQueue(t), s.node(t, "other")
 		s.transmit(t, dead.destination, &amqp.Message{Value: "user", Properties: &amqp.MessageProperties{UserID: []byte("guest")}})
 		s.transmit(t, dead.destination, &amqp.Message{Value: "cc", Annotations: amqp.Annotations{"x-cc": []any{other.destination.Name}}})
-		s.transmit(t, dead.destination, &amqp.Message{Data: [][]byte{[]byte("data")}, Properties: &amqp.MessageProperties{Subject: ptr("not from AMQP 0-9-1")}})
+		s.transmit(t, dead.destination, &amqp.Message{Data: [][]byte{[]byte("data")}, Properties: &amqp.MessageProperties{Subject: new("not from AMQP 0-9-1")}})
 		s.transmit(t, dead.destination, &amqp.Message{Value: "urgent", Header: &amqp.MessageHeader{Priority: 9}})
 		for range 3 {
 			require.Len(t, c.letters(t, dead), 4)

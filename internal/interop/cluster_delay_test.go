@@ -46,7 +46,7 @@ func delayAcross(t *testing.T, c cluster) {
 	// Messages without a delay show that each broker knows of the other's consumer.
 	jmsSide.must(t, command{Op: "subscribe", Consumer: "c", Destination: &toJMS.jms})
 	receive := func(limit time.Duration) *view {
-		return jmsSide.must(t, command{Op: "receive", Consumer: "c", Timeout: ptr(limit.Milliseconds())}).Message
+		return jmsSide.must(t, command{Op: "receive", Consumer: "c", Timeout: new(limit.Milliseconds())}).Message
 	}
 	goSide.sendTexts(t, toJMS, "at once")
 	require.NotNil(t, receive(2*patience))
@@ -56,7 +56,7 @@ func delayAcross(t *testing.T, c cluster) {
 		}
 		return nil
 	}).attached(t, 1)
-	jmsSide.send(t, toGo.jms, message{Body: ptr(jms("at once"))})
+	jmsSide.send(t, toGo.jms, message{Body: new(jms("at once"))})
 	in.expect(t, "at once")
 
 	// These maps have an entry for the text of each message.
@@ -72,7 +72,7 @@ func delayAcross(t *testing.T, c cluster) {
 			sent["to JMS: "+name], due["to JMS: "+name] = newHopFields(id, id, mode, stamp.DeliveryTime), stamp.DeliveryTime
 
 			sent["to Go: "+name] = hopFieldsOf(jmsSide.send(t, toGo.jms, message{
-				Body: ptr(jms("to Go: " + name)), Headers: map[string]value{"JMSCorrelationID": jms(name)},
+				Body: new(jms("to Go: " + name)), Headers: map[string]value{"JMSCorrelationID": jms(name)},
 				DeliveryMode: int(mode), DeliveryDelay: hopDelay.Milliseconds(),
 			}))
 		}

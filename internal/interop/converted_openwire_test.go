@@ -65,7 +65,7 @@ func TestConvertedFromOpenWire(t *testing.T) {
 	t.Run("new messages have ids of their own", func(t *testing.T) {
 		from, to := s.node(t, "split"), s.node(t, "pieces")
 		in := client.mailbox(t, from.consumer())
-		original := a.send(t, from.jms, message{Body: ptr(jms("whole"))}).JMSMessageID
+		original := a.send(t, from.jms, message{Body: new(jms("whole"))}).JMSMessageID
 		v := in.next(t)
 
 		a.must(t, command{Op: "subscribe", Consumer: "pieces", Destination: &to.jms})

@@ -48,7 +48,7 @@ func encodedFeatures() []feature {
 // relayed passes a red message from the JMS application back to it, on another queue.
 func relayed(t *testing.T, s *site, wantColor string, relay func(m received, to node)) (d diff) {
 	from, to := s.node(t, "from"), s.node(t, "to")
-	sent := s.app.send(t, from.jms, message{Body: ptr(jms("é")), DeliveryMode: s.jmsMode(), Priority: ptr(7), Properties: []property{{"color", jms("red")}}})
+	sent := s.app.send(t, from.jms, message{Body: new(jms("é")), DeliveryMode: s.jmsMode(), Priority: new(7), Properties: []property{{"color", jms("red")}}})
 	relay(s.client.receive(t, from), to)
 	got := s.app.receive(t, to.jms)
 	d.want("JMSMessageID", sent.JMSMessageID, got.JMSMessageID)

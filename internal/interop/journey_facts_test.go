@@ -106,15 +106,13 @@ func readInJMS(v view) journeyReading {
 	}
 	return journeyReading{
 		name: unquote(v.Properties["name"].V),
-		journeyFacts: journeyFacts{
-			kind: v.Type, body: journeyBodyText(v.Body), number: v.Properties["number"].String(),
-			mode: v.JMSDeliveryMode.String(), priority: v.JMSPriority.String(),
-			messageID: v.JMSMessageID.String(), correlationID: v.JMSCorrelationID.String(),
-			groupID: v.Special["JMSXGroupID"].Value.String(), groupSeq: groupSeq.String(),
-			replyToGroupID: v.Special["JMS_AMQP_REPLY_TO_GROUP_ID"].Value.String(),
-			expires:        journeyMillis(v.JMSExpiration) != 0,
-		},
-		timestamp: journeyMillis(v.JMSTimestamp), deliveryTime: journeyMillis(v.JMSDeliveryTime), arrived: time.Now().UnixMilli(),
+		kind: v.Type, body: journeyBodyText(v.Body), number: v.Properties["number"].String(),
+		mode: v.JMSDeliveryMode.String(), priority: v.JMSPriority.String(),
+		messageID: v.JMSMessageID.String(), correlationID: v.JMSCorrelationID.String(),
+		groupID: v.Special["JMSXGroupID"].Value.String(), groupSeq: groupSeq.String(),
+		replyToGroupID: v.Special["JMS_AMQP_REPLY_TO_GROUP_ID"].Value.String(),
+		expires:        journeyMillis(v.JMSExpiration) != 0,
+		timestamp:      journeyMillis(v.JMSTimestamp), deliveryTime: journeyMillis(v.JMSDeliveryTime), arrived: time.Now().UnixMilli(),
 	}
 }
 
@@ -135,15 +133,13 @@ func readInGo(v amqpjms.View) (journeyReading, error) {
 	}
 	return journeyReading{
 		name: name.Or(""),
-		journeyFacts: journeyFacts{
-			kind: kind, body: journeyBodyText(body), number: jms(number).String(),
-			mode: jms(int32(v.DeliveryMode())).String(), priority: jms(int32(v.Priority())).String(),
-			messageID: textOrNull(must(v.MessageID()).JMSMessageID()), correlationID: textOrNull(must(v.CorrelationID()).JMSCorrelationID()),
-			groupID: textOrNull(must(v.GroupID()).Or("")), groupSeq: groupSeq.String(),
-			replyToGroupID: textOrNull(must(v.ReplyToGroupID()).Or("")),
-			expires:        must(v.Expiration()) != 0,
-		},
-		timestamp: must(v.Timestamp()), deliveryTime: must(v.DeliveryTime()), arrived: arrived, view: v,
+		kind: kind, body: journeyBodyText(body), number: jms(number).String(),
+		mode: jms(int32(v.DeliveryMode())).String(), priority: jms(int32(v.Priority())).String(),
+		messageID: textOrNull(must(v.MessageID()).JMSMessageID()), correlationID: textOrNull(must(v.CorrelationID()).JMSCorrelationID()),
+		groupID: textOrNull(must(v.GroupID()).Or("")), groupSeq: groupSeq.String(),
+		replyToGroupID: textOrNull(must(v.ReplyToGroupID()).Or("")),
+		expires:        must(v.Expiration()) != 0,
+		timestamp:      must(v.Timestamp()), deliveryTime: must(v.DeliveryTime()), arrived: arrived, view: v,
 	}, errors.Join(err, errNumber, errName)
 }
 

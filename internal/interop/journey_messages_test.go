@@ -110,12 +110,10 @@ func (v *journeyVisit) sendNew(t *testing.T, i int, delay time.Duration, to, rep
 	}
 	tr := traveler{
 		name: fmt.Sprintf("message %d (%s, %s, %v, delay %v) from %s", i, m.sender, m.body.name, m.mode, p.DeliveryDelay, v.broker.name),
-		journeyFacts: journeyFacts{
-			kind: strings.TrimPrefix(m.body.kind, "typed-"), body: journeyBodyText(m.body.value), number: jms(int32(i)).String(),
-			mode: jms(int32(m.mode)).String(), priority: jms(int32(p.Priority.Or(0))).String(),
-			messageID: textOrNull(id), correlationID: textOrNull(correlationID),
-			groupID: "null", groupSeq: "null", replyToGroupID: "null", expires: m.expires,
-		},
+		kind: strings.TrimPrefix(m.body.kind, "typed-"), body: journeyBodyText(m.body.value), number: jms(int32(i)).String(),
+		mode: jms(int32(m.mode)).String(), priority: jms(int32(p.Priority.Or(0))).String(),
+		messageID: textOrNull(id), correlationID: textOrNull(correlationID),
+		groupID: "null", groupSeq: "null", replyToGroupID: "null", expires: m.expires,
 	}
 	own := &amqpjms.Message{
 		Body: m.body.inGo, MessageID: must(amqpjms.ParseID(id)), CorrelationID: must(amqpjms.ParseID(correlationID)), ReplyTo: replyTo.destination,
@@ -148,7 +146,7 @@ func (v *journeyVisit) sendNew(t *testing.T, i int, delay time.Duration, to, rep
 func journeyInJMS(body journeyBody, p amqpjms.Producer, m *amqpjms.Message, correlationID string, replyTo node) message {
 	out := message{
 		Kind: body.kind, Headers: map[string]value{"JMSCorrelationID": jms(correlationID)},
-		DeliveryMode: int(p.Mode), Priority: ptr(int(p.Priority.Or(0))),
+		DeliveryMode: int(p.Mode), Priority: new(int(p.Priority.Or(0))),
 		TimeToLive: p.TimeToLive.Milliseconds(), DeliveryDelay: p.DeliveryDelay.Milliseconds(),
 	}
 	if body.kind != "message" {

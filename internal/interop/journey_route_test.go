@@ -98,7 +98,7 @@ func (v *journeyVisit) next(t *testing.T, r *journeyRoute, deadline time.Time) (
 	t.Helper()
 	limit := max(time.Until(deadline), time.Millisecond)
 	if r.reader == jmsReader {
-		m := v.must(t, command{Op: "receive", Consumer: r.from.jms.Name, Timeout: ptr(limit.Milliseconds())}).Message
+		m := v.must(t, command{Op: "receive", Consumer: r.from.jms.Name, Timeout: new(limit.Milliseconds())}).Message
 		if m == nil {
 			return journeyReading{}, false
 		}

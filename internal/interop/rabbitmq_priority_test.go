@@ -54,7 +54,7 @@ func TestDefaultPriorityAtRabbitMQ(t *testing.T) {
 		{"Forward from another product writes the default", func(t *testing.T, q node) {
 			require.NoError(t, client.Forward(patiently(t), q.destination, fromArtemis))
 		}, 4, between},
-		{"Qpid JMS leaves a 4 out", func(t *testing.T, q node) { app.send(t, q.jms, message{Body: ptr(jms("ours"))}) }, 4, last},
+		{"Qpid JMS leaves a 4 out", func(t *testing.T, q node) { app.send(t, q.jms, message{Body: new(jms("ours"))}) }, 4, last},
 		{"go-amqp leaves a 4 out", prepared(4), 4, last},
 		{"go-amqp writes another number", prepared(5), 5, between},
 	} {

@@ -31,8 +31,8 @@ func TestReadmeProgramOnRabbitMQ(t *testing.T) {
 
 	for name, properties := range map[string]*amqp.MessageProperties{
 		"no-content-type": nil,
-		"json":            {ContentType: ptr("application/json")},
-		"octet-stream":    {ContentType: ptr("application/octet-stream")},
+		"json":            {ContentType: new("application/json")},
+		"octet-stream":    {ContentType: new("application/octet-stream")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			orders := s.queue(t, s.name+name).destination

@@ -40,7 +40,7 @@ func startBridge(t *testing.T, from, to service, q node) (stop func()) {
 func (c *client) bodiesAfterRestart(t *testing.T, s *server, q node) (bodies []string) {
 	s.restart(t)
 	app := startApp(t, c.url())
-	app.send(t, q.jms, message{Body: ptr(jms("end"))})
+	app.send(t, q.jms, message{Body: new(jms("end"))})
 	for {
 		body := javaBody(app.receive(t, q.jms).Body)
 		if body == "end" {

@@ -66,7 +66,7 @@ type login struct {
 
 func (f *userFiles) add(t *testing.T) *login {
 	l := &login{userFiles: f, user: rand.Text()}
-	l.known.Store(ptr("old"))
+	l.known.Store(new("old"))
 	l.setAtBroker(t, "old")
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -109,11 +109,11 @@ func (l *login) topic(name string) node {
 func (l *login) changeAtBrokerFirst(t *testing.T, c service) {
 	l.setAtBroker(t, "new")
 	require.Eventually(t, func() bool { return errors.Is(c.Status().Err, amqpjms.ErrUnauthorized) }, 2*loginCheckedAfter, 10*time.Millisecond)
-	l.known.Store(ptr("new"))
+	l.known.Store(new("new"))
 }
 
 func (l *login) changeInFunctionFirst(t *testing.T, _ service) {
-	l.known.Store(ptr("new"))
+	l.known.Store(new("new"))
 	time.Sleep(time.Second)
 	l.setAtBroker(t, "new")
 }
@@ -234,7 +234,7 @@ func (l *login) changeBeforeFirstCall(t *testing.T) {
 		}
 	}
 	for _, l := range logins {
-		l.known.Store(ptr("new"))
+		l.known.Store(new("new"))
 		l.setAtBroker(t, "new")
 	}
 	time.Sleep(loginCheckedAfter)

@@ -51,7 +51,7 @@ func TestQpidJMSOnTestBroker(t *testing.T) {
 				return c.Reply(ctx, v, amqpjms.NewText("price of "+must(v.Text()).Or("")))
 			})
 		}()
-		require.Equal(t, []string{"price of 0", "price of 1"}, a.must(t, command{Op: "request", Destination: ptr(destination("queue", "prices")), Count: 2}).Replies)
+		require.Equal(t, []string{"price of 0", "price of 1"}, a.must(t, command{Op: "request", Destination: new(destination("queue", "prices")), Count: 2}).Replies)
 		require.NoError(t, <-served)
 	})
 
@@ -65,7 +65,7 @@ func TestQpidJMSOnTestBroker(t *testing.T) {
 			}
 			a.connect(t, url)
 			mend := b.Fail(amqpjms.Queue.Named("failing"), fault)
-			_, err := a.do(t, command{Op: "send", Destination: ptr(destination("queue", "failing"))})
+			_, err := a.do(t, command{Op: "send", Destination: new(destination("queue", "failing"))})
 			require.ErrorContains(t, err, want)
 			mend()
 		}
@@ -127,7 +127,7 @@ func (r jmsRun) must(c command) answer {
 func (r jmsRun) send(to value, texts ...string) {
 	r.t.Helper()
 	for _, text := range texts {
-		r.app.send(r.t, to, message{Body: ptr(jms(text)), Properties: []property{{"text", jms(text)}}})
+		r.app.send(r.t, to, message{Body: new(jms(text)), Properties: []property{{"text", jms(text)}}})
 	}
 }
 
@@ -147,7 +147,7 @@ func (r jmsRun) expect(c command, texts ...string) (last view) {
 // expectNone asks the broker for a message, which Qpid JMS does with a drain.
 func (r jmsRun) expectNone(c command) {
 	r.t.Helper()
-	c.Op, c.Timeout = "receive", ptr(int64(0))
+	c.Op, c.Timeout = "receive", new(int64(0))
 	require.Nil(r.t, r.must(c).Message)
 }
 
@@ -190,8 +190,8 @@ func jmsPrograms() []jmsProgram {
 		r.app.send(r.t, r.queue, message{Body: &body})
 		require.True(r.t, body.String() == r.app.receive(r.t, r.queue).Body.String())
 	}}, {"a delay", func(r jmsRun) {
-		r.app.send(r.t, r.queue, message{Body: ptr(jms("later")), DeliveryDelay: time.Hour.Milliseconds()})
-		sent := r.app.send(r.t, r.queue, message{Body: ptr(jms("soon")), DeliveryDelay: 300})
+		r.app.send(r.t, r.queue, message{Body: new(jms("later")), DeliveryDelay: time.Hour.Milliseconds()})
+		sent := r.app.send(r.t, r.queue, message{Body: new(jms("soon")), DeliveryDelay: 300})
 		r.expect(command{Destination: &r.queue}, "soon")
 		require.GreaterOrEqual(r.t, time.Now().UnixMilli(), must(strconv.ParseInt(unquote(sent.JMSDeliveryTime.V), 10, 64)))
 		r.expectNone(command{Destination: &r.queue})
@@ -202,7 +202,7 @@ func jmsPrograms() []jmsProgram {
 		var got []string
 		for turn, waiting := 0, patiently(r.t); len(got) < 2 && waiting.Err() == nil; turn++ { // the broker chooses who gets which
 			c := []command{first, second}[turn%2]
-			c.Op, c.Timeout = "receive", ptr(int64(100))
+			c.Op, c.Timeout = "receive", new(int64(100))
 			if m := r.must(c).Message; m != nil {
 				got = append(got, m.Body.String())
 			}
@@ -239,7 +239,7 @@ func jmsPrograms() []jmsProgram {
 		r.send(*topic, "a")
 		r.expect(reader, "a")
 	}}, {"a transaction", func(r jmsRun) {
-		r.app.send(r.t, r.queue, message{Body: ptr(jms("a")), Transacted: true})
+		r.app.send(r.t, r.queue, message{Body: new(jms("a")), Transacted: true})
 		reader := r.subscribe("reader", command{Destination: &r.queue, Ack: "transacted"})
 		reader.Then = "rollback"
 		r.expect(reader, "a")

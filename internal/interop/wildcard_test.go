@@ -168,7 +168,7 @@ func (r poisonRoute) poison(t *testing.T, s *site, to node, from amqpjms.Consume
 	}
 	in.attached(t, 1)
 	if r.app != nil {
-		r.app.send(t, to.jms, message{Body: ptr(jms("poison"))})
+		r.app.send(t, to.jms, message{Body: new(jms("poison"))})
 	} else {
 		c.sendTexts(t, to, "poison")
 	}

@@ -58,7 +58,7 @@ func (j *jobQueue) add(count int) {
 		m.ApplicationProperties = map[string]any{"jobs": j.destination.Name}
 		prepare(j.t, j.site.producer(j.node), m)
 		if j.groups > 0 {
-			m.Properties.GroupID = ptr(j.groupOf(j.sent))
+			m.Properties.GroupID = new(j.groupOf(j.sent))
 		}
 		receipts[i], err = sender.SendWithReceipt(ctx, m, nil)
 		require.NoError(j.t, err)

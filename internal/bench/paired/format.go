@@ -55,9 +55,10 @@ func Table(head []string, rows [][]string) string {
 	line := func(cells []string) string {
 		return "| " + strings.Join(cells, " | ") + " |" + strings.Repeat(" |", len(head)-len(cells)) + "\n"
 	}
-	text := "\n" + line(head) + "|---|" + strings.Repeat("---:|", len(head)-1) + "\n"
+	var text strings.Builder
+	text.WriteString("\n" + line(head) + "|---|" + strings.Repeat("---:|", len(head)-1) + "\n")
 	for _, row := range rows {
-		text += line(row)
+		text.WriteString(line(row))
 	}
-	return text + "\n"
+	return text.String() + "\n"
 }

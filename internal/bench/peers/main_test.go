@@ -4,7 +4,6 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/amqpjms/amqpjms/internal/bench/paired"
 	"github.com/stretchr/testify/require"
 )
 
@@ -32,7 +31,7 @@ func (f fake) measure() (sample, error) {
 func TestMeasureWarmsUpAllSidesAndThenAlternates(t *testing.T) {
 	var log []string
 	a, b := fake{"a", "", &log}, fake{"b", "", &log}
-	samples, err := (&workshop{Settings: paired.Settings{Rounds: 2}}).measure([]benchmark{a, b})
+	samples, err := (&workshop{Rounds: 2}).measure([]benchmark{a, b})
 	require.NoError(t, err)
 	require.Equal(t, []string{"start a", "start b", "measure a", "measure b", "measure b", "measure a", "stop b", "stop a"}, log)
 	require.Equal(t, []sample{{ns: 3}, {ns: 6}}, samples[a])
@@ -42,7 +41,7 @@ func TestMeasureWarmsUpAllSidesAndThenAlternates(t *testing.T) {
 func TestMeasureReportsAFailureAndStopsTheOtherSides(t *testing.T) {
 	for _, step := range []string{"start", "measure", "stop"} {
 		var log []string
-		_, err := (&workshop{Settings: paired.Settings{Rounds: 2}}).measure([]benchmark{fake{"a", "", &log}, fake{"b", step, &log}})
+		_, err := (&workshop{Rounds: 2}).measure([]benchmark{fake{"a", "", &log}, fake{"b", step, &log}})
 		require.EqualError(t, err, step+" failed")
 		require.Contains(t, log, "stop a", step)
 	}

@@ -185,8 +185,8 @@ func (c *charConn) performed() {
 	key := channel | uint64(p.handle)
 	switch p.code {
 	case performEnd:
-		for i := len(c.keys) - 1; i >= 0; i-- {
-			if c.keys[i]&^0xffffffff == channel {
+		for i, v := range slices.Backward(c.keys) {
+			if v&^0xffffffff == channel {
 				c.remove(i)
 			}
 		}

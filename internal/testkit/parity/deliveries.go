@@ -104,8 +104,7 @@ func giveUp(context.Context, amqpjms.View) error { return amqpjms.Permanent(errR
 
 // conditionOf returns the condition of the broker's error in err, or else err.
 func conditionOf(err error) any {
-	var remote *amqp.Error
-	if errors.As(err, &remote) {
+	if remote, ok := errors.AsType[*amqp.Error](err); ok {
 		return remote.Condition
 	}
 	return err

@@ -259,8 +259,8 @@ func TestCallbacks(t *testing.T) {
 		}
 		wanted := slices.Concat(functionFields(reflect.TypeFor[amqpjms.ClientOptions]()), functionFields(reflect.TypeFor[amqpjms.ConsumeOptions]()))
 		client := reflect.TypeFor[*amqpjms.Client]()
-		for i := range client.NumMethod() {
-			if m := client.Method(i); m.Type.In(m.Type.NumIn()-1).Kind() == reflect.Func {
+		for m := range client.Methods() {
+			if m := m; m.Type.In(m.Type.NumIn()-1).Kind() == reflect.Func {
 				wanted = append(wanted, m.Name)
 			}
 		}

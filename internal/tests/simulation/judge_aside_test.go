@@ -62,7 +62,7 @@ func TestJudgeExcusesOnlyACallThatCannotGetRoom(t *testing.T) {
 			q := &queue{queuePlan: plan, bytes: plan.limit, entries: map[*entry]bool{{message: kept}: true}}
 			c := &client{world: &world{queues: map[string]*queue{plan.name: q}, allowed: map[exception]bool{}}}
 			q.addSender(&connection{socket: &socket{client: c}}, &protocol.Link{})
-			k := &call{callPlan: callPlan{method: send, messages: []*message{{to: plan}}}, client: c}
+			k := &call{method: send, messages: []*message{{to: plan}}, client: c}
 			c.openCalls = map[*call]bool{k: true}
 			row.change(k, q)
 			require.Equal(t, row.excused, c.callsWithoutRoom())
