@@ -53,8 +53,7 @@ func TestShopMailsAReminder(t *testing.T) {
 			t.Fatal(err)
 		}
 		broker.Cut()          // the Client reconnects
-		time.Sleep(time.Hour) // passes at once
-		synctest.Wait()       // until the service is idle
+		synctest.Sleep(time.Hour) // passes at once, and waits until the service is idle
 		if got := broker.Messages(amqpjms.Queue.Named("mails")); len(got) != 1 {
 			t.Errorf("got %d mails, want 1", len(got))
 		}

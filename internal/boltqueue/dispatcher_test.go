@@ -76,8 +76,7 @@ func (c channels) ids() (ids []uint64) {
 func TestDispatcherExpiresMessagesWithoutAConsumer(t *testing.T) {
 	withBroker(t, []amqp.Message{{Header: &amqp.MessageHeader{Durable: true, TTL: time.Second}}}, func(t *testing.T, b broker) {
 		require.Equal(t, 1, b.q.Len())
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		require.Zero(t, b.q.Len())
 		require.Empty(t, b.queues)
 	})

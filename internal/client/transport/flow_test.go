@@ -179,8 +179,7 @@ func TestIdleTimeout(t *testing.T) {
 				d.say(frame, frame)
 			}
 			require.NoError(d.t, d.conn.Err(), name)
-			time.Sleep(2*time.Second + 1)
-			synctest.Wait()
+			synctest.Sleep(2*time.Second + 1)
 			require.ErrorContains(d.t, d.conn.Err(), os.ErrDeadlineExceeded.Error(), name)
 		})
 	}
@@ -196,8 +195,7 @@ func TestPartOfFrameIsSignOfLife(t *testing.T) {
 			require.NoError(d.t, err)
 		}
 		require.True(d.t, d.receives())
-		time.Sleep(2*time.Second + 1)
-		synctest.Wait()
+		synctest.Sleep(2*time.Second + 1)
 		require.ErrorContains(d.t, d.conn.Err(), os.ErrDeadlineExceeded.Error())
 	})
 }

@@ -295,8 +295,7 @@ func TestASlowSettledSlowsTheConsumer(t *testing.T) {
 			<-release
 		}}
 		done := inBackground(func() error { return consume(g.within(time.Hour), g, o, asTextSays) })
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		require.LessOrEqual(t, calls.Load(), int64(2))
 		require.GreaterOrEqual(t, len(g.queued("q")), 80)
 		close(release)

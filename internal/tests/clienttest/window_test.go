@@ -109,8 +109,7 @@ func TestWindowKeepsNoMessageWaiting(t *testing.T) {
 		g.consume(fromQueue("q"), nil, taking(time.Second))
 		for second := range 300 {
 			require.Len(t, g.broker.Messages("q"), 299-second)
-			time.Sleep(time.Second)
-			synctest.Wait()
+			synctest.Sleep(time.Second)
 		}
 		require.Equal(t, numbered("", 300), strings.Fields(g.handled.String()))
 	})
