@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -51,7 +52,11 @@ func java(class string, args ...string) *exec.Cmd {
 	// These processes live for seconds: keep them small and quick to start.
 	java := []string{"-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", classpath, "interop." + class}
-	return exec.Command("java", append(java, args...)...)
+	program := "java"
+	if strings.Contains(target, "old") { // old Artemis and Broker-J call Subject.getSubject, which Java 25 refuses
+		program = cmp.Or(os.Getenv("OLD_JAVA"), program)
+	}
+	return exec.Command(program, append(java, args...)...)
 }
 
 // buildProgram compiles the Go program in a directory, and returns its path. The program stays beside the Java classes,
