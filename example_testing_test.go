@@ -52,7 +52,7 @@ func TestShopMailsAReminder(t *testing.T) {
 		if _, err := client.Request(ctx, orders, amqpjms.NewText("3 apples")); err != nil {
 			t.Fatal(err)
 		}
-		broker.Cut()          // the Client reconnects
+		broker.Cut()              // the Client reconnects
 		synctest.Sleep(time.Hour) // passes at once, and waits until the service is idle
 		if got := broker.Messages(amqpjms.Queue.Named("mails")); len(got) != 1 {
 			t.Errorf("got %d mails, want 1", len(got))
