@@ -1,4 +1,4 @@
-// Package uuid stands in, in tests, for other packages of that name, such as gofrs's and the one in Go 1.27.
+// Package uuid stands in, in tests, for other packages of that name, such as gofrs's.
 package uuid
 
 // A UUID is like theirs.
