@@ -22,7 +22,7 @@ func TestClientRefusesAddressesThatCloseClassic(t *testing.T) {
 	c := s.service(t)
 	for _, address := range []string{
 		" ", "queue://", "topic:// ", "temp-queue://", "odd,queue://", "queue://queue://,odd", "queue://,odd", "queue://queue://",
-		"odd?x=5%", "odd?x=5%25", "odd?%1=1", "odd?x=%-1", "odd?x=%1+", "odd?%", "odd?x=%ff", "odd?x=%?y=1",
+		"odd?x=5%", "odd?x=5%25", "odd?%1=1", "odd?x=%-1", "odd?x=%1+", "odd?%", "odd?x=%ff", "odd?x=%+1", "odd?x=%-0", "odd?x=%１ａ", "odd?x=%?y=1",
 	} {
 		t.Run(address, func(t *testing.T) {
 			_, err := s.again(t).session.NewSender(patiently(t), address, nil)
