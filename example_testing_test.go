@@ -65,11 +65,10 @@ func takeOrder(ctx context.Context, client *amqpjms.Client, order string) int {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	_, err := client.Send(ctx, amqpjms.Producer{Destination: amqpjms.Queue.Named("orders")}, amqpjms.NewText(order))
-	var refusal *amqp.Error
-	switch {
+	switch refusal, refused := errors.AsType[*amqp.Error](err); {
 	case err == nil:
 		return http.StatusAccepted
-	case errors.As(err, &refusal) && refusal.Condition == amqp.ErrCondNotFound:
+	case refused && refusal.Condition == amqp.ErrCondNotFound:
 		return http.StatusInternalServerError // the broker is set up wrongly
 	case errors.Is(err, amqpjms.ErrNotSent):
 		return http.StatusServiceUnavailable // the customer may try again

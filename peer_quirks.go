@@ -436,8 +436,14 @@ func (p *Peer) mayCloseForSize(size int, err error) bool {
 	if !p.mayExceedHiddenLimit(size) {
 		return false
 	}
-	var closed *amqp.ConnError
-	return errors.As(err, &closed) && closed.RemoteErr != nil && closed.RemoteErr.Condition == amqp.ErrCondDecodeError
+	closed, ok := errors.AsType[*amqp.ConnError](err)
+	return ok && closed.RemoteErr != nil && closed.RemoteErr.Condition == amqp.ErrCondDecodeError
+}
+
+// remoteError returns the amqp.Error that err wraps, or nil.
+func remoteError(err error) *amqp.Error {
+	remote, _ := errors.AsType[*amqp.Error](err)
+	return remote
 }
 
 // refusesLogin reports whether err says that the peer has checked the login of an open connection again, and has refused
@@ -448,8 +454,8 @@ func (p *Peer) refusesLogin(err error) bool {
 	if p.Product != productArtemis {
 		return false
 	}
-	var remote *amqp.Error
-	if !errors.As(err, &remote) || remote.Condition != amqp.ErrCondUnauthorizedAccess && remote.Condition != amqp.ErrCondInternalError {
+	remote := remoteError(err)
+	if remote == nil || remote.Condition != amqp.ErrCondUnauthorizedAccess && remote.Condition != amqp.ErrCondInternalError {
 		return false
 	}
 	_, code, _ := strings.Cut(remote.Description, "AMQ229")
@@ -494,8 +500,8 @@ const filterSession = "com.microsoft:session-filter"
 // TestSharedNameClashDeletesBacklog in internal/interop checks both texts.
 func isSubscriptionInUse(err error) bool {
 	const artemis, brokerJ = "Unable to recreate subscription", "Subscription is already in use"
-	var remote *amqp.Error
-	return errors.As(err, &remote) && remote != nil &&
+	remote := remoteError(err)
+	return remote != nil &&
 		(strings.Contains(remote.Description, artemis) || strings.Contains(remote.Description, brokerJ))
 }
 

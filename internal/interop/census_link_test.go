@@ -179,7 +179,7 @@ func (l *bareLink) await(want uint64, limit time.Duration) (fields [14][]byte, p
 			frame = make([]byte, binary.BigEndian.Uint32(frame)-4)
 			_, err = io.ReadFull(l.in, frame)
 		}
-		if timeout := net.Error(nil); errors.As(err, &timeout) && timeout.Timeout() {
+		if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 			return fields, nil, err
 		} else if err != nil {
 			return fields, nil, fmt.Errorf("%w: %w", errBareEnded, err)

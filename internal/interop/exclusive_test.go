@@ -154,8 +154,8 @@ func (c *client) startActiveAndStandby(t *testing.T, q node, o amqpjms.ConsumeOp
 	second := standby.start(t, from, o, l.handler("standby", neverFails))
 	if c.broker.product == brokerJ().product {
 		standby.awaitConsumer(t, "the refusal", func(s amqpjms.ConsumerStatus) bool {
-			var refusal *amqp.Error
-			return errors.As(s.Err, &refusal)
+			_, refused := errors.AsType[*amqp.Error](s.Err)
+			return refused
 		})
 		require.Error(t, standby.Status().Err)
 	} else {
