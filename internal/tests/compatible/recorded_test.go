@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/amqpjms/amqpjms"
 	"github.com/stretchr/testify/require"
@@ -50,7 +51,7 @@ func TestRecorded(t *testing.T) {
 			t.Run(filepath.Base(file)+"/"+r.Shape+"/"+r.Format, func(t *testing.T) {
 				require.Contains(t, types, r.Shape)
 				v := reflect.New(types[r.Shape])
-				if r.Shape == "Opt/embedded" && r.Format == "xml" { // needs the edit in docs/connecting.md#embedded-types
+				if r.Shape == "Opt/embedded" && strings.Contains(r.Data, "<Own>") { // needs the edit in docs/connecting.md#embedded-types
 					require.ErrorContains(t, decode(r.Format, r.Data, v.Interface()), `"Own": unknown in an Opt`)
 					v = reflect.New(types["Opt/named"])
 				}
@@ -119,6 +120,8 @@ func contents(v reflect.Value) map[string]string {
 			visit(path+".Get", v.MethodByName("Get").Call(nil)[0])
 		case v.Type() == reflect.TypeFor[amqpjms.ID](), v.Type() == reflect.TypeFor[amqpjms.Selector]():
 			found[path] = fmt.Sprint(v)
+		case v.Type() == reflect.TypeFor[time.Time]():
+			found[path] = v.Interface().(time.Time).UTC().Format(time.RFC3339Nano)
 		case v.Kind() == reflect.Struct:
 			for i := range v.NumField() {
 				if f := v.Type().Field(i); f.IsExported() {
@@ -176,6 +179,8 @@ func fill(t *testing.T, v reflect.Value, name string) {
 		*p, err = amqpjms.GroupKeyFrom(name)
 	case *amqpjms.Value:
 		*p = amqpjms.ValueOf(name, int32(7))
+	case *time.Time:
+		*p = time.UnixMilli(1_800_000_000_123).UTC()
 	case *any:
 		*p = name
 	case *string:

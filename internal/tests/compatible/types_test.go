@@ -113,6 +113,10 @@ func embedders() []any {
 			Own int
 		}{},
 		struct {
+			amqpjms.Letter
+			Own int
+		}{},
+		struct {
 			amqpjms.Link
 			Own int
 		}{},
