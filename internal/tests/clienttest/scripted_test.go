@@ -63,6 +63,18 @@ func TestScriptedAnswersToSend(t *testing.T) {
 	})
 }
 
+// Artemis closes like this if a login has stopped working.
+func TestCloseWithoutAnErrorIsLoggedWithACause(t *testing.T) {
+	withScriptedPeer(t, func(t *testing.T, p *scriptedPeer) {
+		logs := p.keepLogs()
+		p.dial()
+		p.began.Store(codeClose)
+		p.write(0, 0, hexList(codeClose))
+		time.Sleep(time.Second)
+		require.Regexp(t, `connection lost.* error="amqp: connection closed"`, logs.String())
+	})
+}
+
 func TestScriptedPeerWantsSettledMessages(t *testing.T) {
 	withScriptedPeer(t, func(t *testing.T, p *scriptedPeer) {
 		p.sendMode = "5001"
