@@ -26,14 +26,15 @@ const loginCheckedAfter = 11 * time.Second
 
 // TestPasswordChangesAtArtemis follows the advice of docs/connecting.md. Artemis checks the login of an open connection again.
 //
-// After a password change, Artemis refuses sends and new consumers with AMQ229031. A Client with Credentials reconnects at
-// the first refusal. Calls in flight can fail, and later calls and all consumers wait until Credentials returns a working
-// password. If a handler sends through the Client that delivered its message, these failures do not count toward Attempts.
+// After a password change, Artemis refuses sends and new consumers with AMQ229031. From 2.58 it then closes the connection
+// (ARTEMIS-6380), often before it has sent the refusal. A Client with Credentials reconnects either way. Calls in flight can
+// fail, and later calls and all consumers wait until Credentials returns a working password. If a handler sends through the
+// Client that delivered its message, these failures do not count toward Attempts.
 //
-// A Client with a pre-settled consumer or a non-durable subscriber keeps the old login, and its Status.Err stays nil unless
-// the consumer stalls. It cannot send to DeadLetter, which can stall the consumer, so the handler should Resend dead letters
-// with a second Client. Each send that fails or times out on that second Client counts toward the consumer's Attempts, so
-// leave Attempts at 0, or high enough to outlast the change.
+// Before 2.58, a Client with a pre-settled consumer or a non-durable subscriber keeps the old login, and its Status.Err stays
+// nil unless the consumer stalls. It cannot send to DeadLetter, which can stall the consumer. From 2.58, such a send costs the
+// consumer its connection. So the handler should Resend dead letters with a second Client. Each send that fails or times out
+// on that second Client counts toward the consumer's Attempts, so leave Attempts at 0, or high enough to outlast the change.
 func TestPasswordChangesAtArtemis(t *testing.T) {
 	t.Parallel()
 	users := &userFiles{site: startSecured(t, artemis())}
@@ -48,6 +49,9 @@ func TestPasswordChangesAtArtemis(t *testing.T) {
 	}
 	rows.Wait()
 }
+
+// closesRefusedLogin reports whether Artemis closes a connection whose login has stopped working.
+func (f *userFiles) closesRefusedLogin() bool { return f.site.isAtLeast(2, 58) }
 
 // userFiles changes the users of a running broker.
 type userFiles struct {
@@ -240,15 +244,23 @@ func (l *login) changeBeforeFirstCall(t *testing.T) {
 	time.Sleep(loginCheckedAfter)
 	for name, c := range clients {
 		if err := calls[name](c); err != nil {
-			assert.ErrorIs(t, err, amqpjms.ErrNotSent, name)
+			l.assertRefused(t, err, name)
 			assert.NoError(t, calls[name](c), name)
 		}
 		assert.EqualValues(t, 1, c.Status().Reconnects, name)
 	}
 }
 
+// assertRefused checks the error of a call that has met a refused login. The Client cannot know the outcome if the broker
+// closed the connection without answering.
+func (l *login) assertRefused(t *testing.T, err error, name string) {
+	if !l.closesRefusedLogin() || !errors.Is(err, amqpjms.ErrOutcomeUnknown) {
+		assert.ErrorIs(t, err, amqpjms.ErrNotSent, name)
+	}
+}
+
 // goMissing removes the user for 15 s, as an outage of the broker's store of users does. A consumer that would lose messages
-// keeps its connection, although a send is refused on it.
+// keeps its connection. Before 2.58 it does so although a send is refused on it, and later only if it has a Client of its own.
 func (l *login) goMissing(t *testing.T) {
 	topic, queue := l.topic("news"), l.queue("quick")
 	clients := []service{l.dial(t), l.dial(t), l.dial(t)}
@@ -257,17 +269,24 @@ func (l *login) goMissing(t *testing.T) {
 		clients[1].mailbox(t, amqpjms.Consumer{Destination: topic.destination, Subscription: "shared", Shared: true}),
 		clients[2].mailbox(t, amqpjms.Consumer{Destination: queue.destination, PreSettled: true}),
 	}
+	sender := l.dial(t)
 	stop := l.site.as(t, "admin").keepSending(t, topic, queue)
 	l.setAtBroker(t, "")
 	back := time.After(15 * time.Second)
 	time.Sleep(loginCheckedAfter)
-	for _, c := range clients {
-		_, err := c.Send(patiently(t), l.queue("out").producer(), amqpjms.NewText("refused"))
-		assert.ErrorIs(t, err, amqpjms.ErrNotSent)
-		assert.ErrorContains(t, err, "AMQ229031")
+	if l.closesRefusedLogin() {
+		_, err := sender.Send(limitedTo(t, 4*time.Second), l.queue("out").producer(), amqpjms.NewText("refused")) // it can wait for a new connection
+		l.assertRefused(t, err, "Send")
+	} else {
+		for _, c := range clients {
+			_, err := c.Send(patiently(t), l.queue("out").producer(), amqpjms.NewText("refused"))
+			assert.ErrorIs(t, err, amqpjms.ErrNotSent)
+			assert.ErrorContains(t, err, "AMQ229031")
+		}
 	}
 	<-back
 	l.setAtBroker(t, "old")
+	sender.sendTexts(t, l.queue("out"), "accepted")
 	sent := stop()
 	for i, in := range mailboxes {
 		in.expect(t, sent...)
