@@ -33,18 +33,24 @@ func (b broker) isAtLeast(numbers ...int) bool {
 	return slices.Compare(own, numbers) >= 0
 }
 
-// javaTarget returns the directory with the classes and jars for a Java main class.
-func javaTarget(class string) string {
+// javaFor returns the JVM for a Java main class, and the options that give it the class path.
+func javaFor(class string) (program string, options []string) {
 	product := map[string]string{
 		"EmbeddedActiveMQ": "classic", "ConfiguredActiveMQ": "classic",
-		"EmbeddedArtemis": "artemis", "ConfiguredArtemis": "artemis",
+		"EmbeddedArtemis": "artemis", "ConfiguredArtemis": "artemis", "SecuredArtemis": "artemis",
 		"EmbeddedBrokerJ": "brokerj", "ConfiguredBrokerJ": "brokerj",
 		"JmsApp": "jms",
 	}[class]
-	if version := versionOf(product, ""); version != "" {
-		return filepath.Join("java", "target", "old", product+"-"+version)
+	version := versionOf(product, "")
+	if version == "" {
+		return "java", []string{"@java/target/options"}
 	}
-	return filepath.Join("java", "target")
+	dir := filepath.Join("java", "target", "old", product+"-"+version)
+	options = []string{"-cp", filepath.Join(dir, "classes") + string(os.PathListSeparator) + filepath.Join(dir, "lib", "*")}
+	if product == "artemis" || product == "brokerj" { // their old releases call Subject.getSubject, which Java 25 refuses
+		return filepath.Join("java", "target", "old", "jdk", "bin", "java"), options
+	}
+	return "java", options
 }
 
 // differsIn returns the known difference of a broker in a feature. Old releases differ from the newest in a few cases.

@@ -13,7 +13,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -47,16 +46,11 @@ func buildJava() error {
 
 // java returns the command for a Java main class.
 func java(class string, args ...string) *exec.Cmd {
-	target := javaTarget(class)
-	classpath := filepath.Join(target, "classes") + string(os.PathListSeparator) + filepath.Join(target, "lib", "*")
+	program, options := javaFor(class)
 	// These processes live for seconds: keep them small and quick to start.
-	java := []string{"-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
-		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", classpath, "interop." + class}
-	program := "java"
-	if strings.Contains(target, "old") { // old Artemis and Broker-J call Subject.getSubject, which Java 25 refuses
-		program = cmp.Or(os.Getenv("OLD_JAVA"), program)
-	}
-	return exec.Command(program, append(java, args...)...)
+	options = append(options, "-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
+		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "interop."+class)
+	return exec.Command(program, append(options, args...)...)
 }
 
 // buildProgram compiles the Go program in a directory, and returns its path. The program stays beside the Java classes,

@@ -138,7 +138,7 @@ public final class JmsApp {
     }
 
     /** Runs a command. Errors are answers too. */
-    private String answer(String line) throws Exception {
+    String answer(String line) throws Exception {
         ObjectNode answer = json.createObjectNode();
         step = "command";
         try {
