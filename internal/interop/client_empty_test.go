@@ -140,6 +140,7 @@ func TestUntilEmptyOnSubscription(t *testing.T) {
 
 // Each fault strikes early, and again close to the end.
 func TestUntilEmptyThroughFaults(t *testing.T) {
+	t.Parallel()
 	for name, fault := range map[string]func(p *faultProxy, stall *sync.Mutex) error{
 		"cut":     func(p *faultProxy, _ *sync.Mutex) error { p.cut(); return errors.New("cut") },
 		"failure": func(*faultProxy, *sync.Mutex) error { return errors.New("failure") },
@@ -172,6 +173,7 @@ func TestUntilEmptyThroughFaults(t *testing.T) {
 
 // The broker restarts under one consumer, and another queue is first read from its cold store.
 func TestUntilEmptyAfterRestart(t *testing.T) {
+	t.Parallel()
 	for _, b := range installed() {
 		t.Run(b.name, func(t *testing.T) {
 			t.Parallel()
@@ -210,6 +212,7 @@ func TestUntilEmptyAfterRestart(t *testing.T) {
 }
 
 func TestUntilEmptyWithRejectedMessage(t *testing.T) {
+	t.Parallel()
 	onQueues(t, func(t *testing.T, s *site, q node) {
 		j := s.backlog(t, q, 20)
 		err := s.service(t).Consume(limitedTo(t, startLimit), q.consumer(), &amqpjms.ConsumeOptions{UntilEmpty: true}, func(ctx context.Context, v amqpjms.View) error {

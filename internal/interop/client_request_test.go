@@ -86,6 +86,7 @@ func TestClientRequests(t *testing.T) {
 // error for rollback. Transact replaces a session that only sends. Permanent or Attempts, with DeadLetter and Backoff,
 // replace an ErrorHandler and the redelivery policy.
 func TestClientWithJava(t *testing.T) {
+	t.Parallel()
 	qpid := func(s *site) string { return s.url() }
 	a := startApp(t, qpid(activeMQ().site(t)))
 	for _, tt := range []struct {

@@ -27,6 +27,7 @@ import (
 // Messages are non-persistent, consumers have no prefetch, and rollback is left to the tests of internal/refqueue.
 // To play one scenario, pass -run 'TestReferenceQueue/^random-7$'.
 func TestReferenceQueue(t *testing.T) {
+	t.Parallel()
 	scenarios, seeds := writtenQueueScenarios(t), uint64(54)
 	if os.Getenv("AMQPJMS_LONG") != "" {
 		seeds = 300
