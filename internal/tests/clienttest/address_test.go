@@ -89,10 +89,88 @@ func TestMalformedDeadLetterAddressHoldsOnlyItsLetter(t *testing.T) {
 }
 
 // A router may rewrite the address, and other brokers read no options in it.
-func TestOnlyClassicHasMalformedAddresses(t *testing.T) {
-	withRigs(t, map[string]string{"Artemis": "apache-activemq-artemis", "a router": "qpid-dispatch-router"}, func(t *testing.T, g *rig, product string) {
+func TestOtherBrokersHaveNoMalformedAddresses(t *testing.T) {
+	withRigs(t, map[string]string{"Broker-J": namedBrokerJ, "a router": "qpid-dispatch-router"}, func(t *testing.T, g *rig, product string) {
 		g.broker.Product, g.options.Peer = product, amqpjms.ActiveMQ()
 		g.dial()
 		require.NoError(t, g.sendText(undecodable, "text"))
+	})
+}
+
+func TestNoCallSendsToANameThatArtemisMisreads(t *testing.T) {
+	m, received := amqpjms.NewText("text"), viewAsReceived(&amqp.Message{Value: "text"})
+	for _, name := range []string{"orders?consumer-priority=5", "orders::a::b"} {
+		to := toQueue(name)
+		withRigs(t, map[string]func(context.Context, *rig) error{
+			"Send":    func(_ context.Context, g *rig) error { return g.sendText(name, "text") },
+			"Forward": func(ctx context.Context, g *rig) error { return g.Forward(ctx, to.Destination, received) },
+			"Resend":  func(ctx context.Context, g *rig) error { return g.Resend(ctx, to.Destination, received, nil) },
+			"Reply": func(ctx context.Context, g *rig) error {
+				return g.Reply(ctx, viewAsReceived(&amqp.Message{Properties: &amqp.MessageProperties{ReplyTo: &name}, Value: "request"}), m)
+			},
+			"SendAll": func(ctx context.Context, g *rig) error {
+				_, err := g.SendAll(ctx, to, []*amqpjms.Message{m})
+				return err
+			},
+			"Request": func(ctx context.Context, g *rig) error {
+				_, err := g.Request(ctx, to, m)
+				return err
+			},
+			"Tx.Forward": func(ctx context.Context, g *rig) error {
+				return g.Transact(ctx, func(tx *amqpjms.Tx) error { return tx.Forward(to.Destination, received) })
+			},
+			"AppendResend": func(context.Context, *rig) error {
+				_, err := received.AppendResend(nil, amqpjms.Artemis(), to.Destination, nil, time.Now())
+				return err
+			},
+		}, func(t *testing.T, g *rig, call func(context.Context, *rig) error) {
+			g.dial()
+			err := call(g.within(time.Minute), g)
+			require.ErrorIs(t, err, amqpjms.ErrPermanent)
+			require.ErrorContains(t, err, name)
+			require.Zero(t, g.frames("attach", name))
+		})
+	}
+}
+
+func TestNamesThatArtemisReadsAsWritten(t *testing.T) {
+	type row struct {
+		product string
+		to      amqpjms.Destination
+	}
+	withRigs(t, map[string]row{
+		"a topic with a question mark": {namedArtemis, amqpjms.Topic.Named("faq.why?")},
+		"an address and its queue":     {namedArtemis, amqpjms.Queue.Named("orders::a")},
+		"behind a router":              {"qpid-dispatch-router", amqpjms.Queue.Named("orders?a=b")},
+	}, func(t *testing.T, g *rig, row row) {
+		g.broker.Product, g.options.Peer = row.product, amqpjms.Artemis()
+		g.dial()
+		_, err := g.Send(g.within(time.Minute), amqpjms.Producer{Destination: row.to}, amqpjms.NewText("text"))
+		require.NoError(t, err)
+	})
+}
+
+func TestArtemisConsumerMayHaveOptions(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		const name = "orders?consumer-priority=5"
+		g.dial()
+		g.publish(name, "1")
+		require.NoError(t, <-g.consume(fromQueue(name), &amqpjms.ConsumeOptions{Limit: 1}, nil))
+	})
+}
+
+// The sender chooses the reply-to, so a bad one must not block a responder.
+func TestReplyToThatArtemisMisreadsHoldsUpNoRequest(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		for _, replyTo := range []string{"replies?a=b", "replies"} {
+			g.store("q", &amqp.Message{Properties: &amqp.MessageProperties{ReplyTo: &replyTo, GroupID: new("a")}, Value: replyTo})
+		}
+		o := &amqpjms.ConsumeOptions{Limit: 2, DeadLetter: amqpjms.Queue.Named("dead")}
+		require.NoError(t, g.ConsumeTx(g.within(time.Minute), fromQueue("q"), o, func(_ context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+			return tx.Reply(v, amqpjms.NewText("answer"))
+		}))
+		require.Equal(t, []string{"answer"}, g.queued("replies"))
+		require.Equal(t, []string{"replies?a=b"}, g.queued("dead"))
 	})
 }
