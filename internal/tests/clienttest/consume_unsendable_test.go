@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/stretchr/testify/require"
@@ -125,4 +126,50 @@ func TestDeadLetterGetsNoMessageThatMaySucceed(t *testing.T) {
 			})
 		})
 	}
+}
+
+// publishExpiring stores messages in the group "a". Those that are called "old" have expired.
+func (g *rig) publishExpiring(texts ...string) {
+	for _, text := range texts {
+		expiry := time.Now().Add(24 * time.Hour)
+		if text == "old" {
+			expiry = time.Now().Add(-time.Second)
+		}
+		g.store("q", &amqp.Message{Properties: &amqp.MessageProperties{GroupID: new("a"), AbsoluteExpiryTime: &expiry}, Value: text})
+	}
+}
+
+func TestExpiredMessageThatCannotBeResentIsGivenUp(t *testing.T) {
+	withRigs(t, everyConsume(), func(t *testing.T, g *rig, consume consumeFunc) {
+		g.dial()
+		g.publishExpiring("1", "old", "2")
+		require.NoError(t, <-consume(g, fromQueue("q"), amqpjms.ConsumeOptions{Limit: 3}, func(v amqpjms.View) error {
+			return g.Resend(g.within(time.Minute), amqpjms.Queue.Named("out"), v, nil)
+		}))
+		require.Equal(t, 1, g.rejections())
+		require.Subset(t, g.queued("out"), []string{"1", "2"}) // a batch repeats its halves
+		require.NotContains(t, g.queued("out"), "old")
+	})
+}
+
+func TestExpiryGivesUpOnNoOtherFailure(t *testing.T) {
+	type row struct {
+		text string
+		err  error
+	}
+	withRigs(t, map[string]row{
+		"an expired message in an outage":       {"old", errors.New("the database is down")},
+		"a live message with an expired output": {"1", amqpjms.ErrExpired},
+	}, func(t *testing.T, g *rig, row row) {
+		g.dial()
+		g.publishExpiring(row.text)
+		end := time.Now().Add(10 * time.Minute)
+		require.NoError(t, <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 1}, func(context.Context, amqpjms.View) error {
+			if time.Now().Before(end) {
+				return row.err
+			}
+			return nil
+		}))
+		require.Equal(t, row.text, g.handled.String())
+	})
 }
