@@ -254,7 +254,26 @@ type Letter struct {
 	topic string // the name of its topic, if it is known to be a subscriber's
 }
 
-const propertyClassicCause = "dlqDeliveryFailureCause"
+const (
+	propertyClassicCause      = "dlqDeliveryFailureCause"
+	annotationLastDeathQueue  = "x-last-death-queue" // RabbitMQ's, as is the next
+	annotationLastDeathReason = "x-last-death-reason"
+)
+
+// deaths returns RabbitMQ's notes of each queue and reason for which it has dead-lettered the message.
+func (v View) deaths() []map[any]any {
+	raw, _ := v.Annotation(annotationDeaths).Raw()
+	deaths, _ := raw.([]map[any]any)
+	return deaths
+}
+
+// isLetter reports whether the Client, Classic, RabbitMQ or Artemis has noted that a message was dead-lettered. On
+// RabbitMQ, one that has only expired may be an ordinary message that a waiting queue has delayed.
+func (v View) isLetter() bool {
+	rabbitReason := textOf(v.Annotation(annotationLastDeathReason))
+	return v.ApplicationProperty(propertyDeadLetterSource).Exists() || v.ApplicationProperty(propertyClassicCause).Exists() ||
+		rabbitReason != "" && rabbitReason != "expired" || v.Annotation("x-opt-ORIG-QUEUE").Exists()
+}
 
 // letterOf reads the notes of a message in the peer's dead-letter queue dead. A malformed note counts as absent.
 func (p *Peer) letterOf(v View, dead Destination) Letter {
@@ -293,11 +312,9 @@ func (l *Letter) readClientNotes(p *Peer) DestinationKind {
 }
 
 func (l *Letter) readRabbitNotes() DestinationKind {
-	l.Source = textOf(l.Annotation("x-last-death-queue"))
-	l.Reason = textOf(l.Annotation("x-last-death-reason"))
-	raw, _ := l.Annotation(annotationDeaths).Raw()
-	deaths, _ := raw.([]map[any]any)
-	for _, death := range deaths {
+	l.Source = textOf(l.Annotation(annotationLastDeathQueue))
+	l.Reason = textOf(l.Annotation(annotationLastDeathReason))
+	for _, death := range l.deaths() {
 		if t, _ := death["last-time"].(time.Time); t.After(l.Time) {
 			l.Time = t
 		}

@@ -15,6 +15,7 @@ import (
 //  2. A lone failing message is excused while another is being handled, and once a later one has finished, unless it
 //     holds up its group or the window.
 //  3. A dead-letter or safety copy that has failed for stallLimit is a stall, whatever else finishes.
+//  4. Giving up counts as finishing, but a consumer that does nothing else for five minutes is unhealthy too.
 //
 // A lone failing message is excused because it is probably a poison message. A failing copy is never excused, because the
 // next poison message will be stuck too.
@@ -97,7 +98,7 @@ func (r *workRun) stall() error {
 		switch {
 		case f.hasLasted(f.copySince) && !f.isHandledAfresh():
 			copies = append(copies, f)
-		case f.keepsFailing(finished), len(all) > 1 && f.held == nil && finished.lastBack.Sub(finished.firstBack) >= stallLimit:
+		case r.keepsFailing(f, finished), len(all) > 1 && f.held == nil && finished.lastBack.Sub(finished.firstBack) >= stallLimit:
 			failing = append(failing, f)
 		}
 	}
@@ -126,11 +127,12 @@ func (f failureRecord) isHandledAfresh() bool {
 }
 
 // keepsFailing reports whether a message has been failing for stallLimit. A slow attempt that follows a single failure
-// does not show that, and nor does one that follows the end of an outage. The run's lock is held.
-func (f failureRecord) keepsFailing(finished finishes) bool {
+// does not show that, and nor does one that follows the end of an outage. A long pause after a single failure counts only
+// if other messages have to wait too. r.mu is held.
+func (r *workRun) keepsFailing(f failureRecord, finished finishes) bool {
 	failsAgain := f.count > 1 && f.finishesBefore == finished.count && f.hasLasted(f.since)
 	waitsLong := f.held != nil && f.held.state == statePaused && f.hasLasted(f.last)
-	return failsAgain || waitsLong
+	return failsAgain || waitsLong && (f.count > 1 || r.holdsUpOthers(f.held))
 }
 
 // excuses reports whether the only message that keeps failing looks like a poison message beside healthy ones. r.mu is held.
@@ -153,17 +155,69 @@ func (r *workRun) excuses(f failureRecord, finished finishes) bool {
 	case m == nil, m.retryPauses == 0: // a message that returns to the broker lets the others pass
 		return true
 	}
+	return !r.holdsUpOthers(m)
+}
+
+// holdsUpOthers reports whether a message's group waits behind it, or the window is full. r.mu is held.
+func (r *workRun) holdsUpOthers(m *heldMessage) bool {
 	if m.hasGroup() {
 		for range r.queue.groups.Waiting(m.key) {
-			return false
+			return true
 		}
 	}
-	return r.held < min(r.window.Limit(r.load()), r.tally.remaining())
+	return r.held >= min(r.window.Limit(r.load()), r.tally.remaining())
 }
 
 // lastText returns the text of the latest failure.
 func lastText(records []failureRecord) string {
 	return slices.MaxFunc(records, func(a, b failureRecord) int { return cmp.Compare(a.serial, b.serial) }).text
+}
+
+// A giveUpStreak notices that a consumer gives up on everything. It counts at most one message in each streakStep, so that a
+// burst of bad messages counts as few.
+type giveUpStreak struct {
+	steps int
+	last  time.Time // of the last step
+}
+
+const (
+	streakStep  = 10 * time.Second
+	streakLimit = 5 * time.Minute
+
+	errGivesUpOnAll = reason("the consumer has given up on every message for about five minutes or more; the log has the reasons")
+)
+
+// add notes a message that was handled, which ends the streak, or given up. mayReturn says that the broker can deliver it again.
+func (s *giveUpStreak) add(m *heldMessage, mayReturn bool) {
+	switch {
+	case m.err == nil:
+		*s = giveUpStreak{}
+	case time.Since(s.last) < streakStep:
+	case mayReturn && m.deliveryCount > 1: // on Broker-J, one bad message would otherwise make a streak
+	case m.view.isLetter(): // a consumer that sorts dead letters is meant to give up on many
+	default:
+		*s = giveUpStreak{s.steps + 1, time.Now()}
+	}
+}
+
+// noteFinished adds a message that was handled or given up to the streak.
+func (l *failureLog) noteFinished(m *heldMessage, mayReturn bool) {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.streak.add(m, mayReturn)
+}
+
+// checkStreak returns an error while the streak is long and recent.
+func (l *failureLog) checkStreak() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if time.Duration(l.streak.steps)*streakStep < streakLimit || time.Since(l.streak.last) > streakLimit {
+		return nil
+	}
+	return errGivesUpOnAll
 }
 
 // A stuckError says why a message waits for the user to change something. Status reports it at once.
@@ -192,6 +246,7 @@ type failureLog struct {
 	mu                 sync.Mutex
 	arrivals, failures uint64 // so far
 	finished           finishes
+	streak             giveUpStreak
 	held               map[*heldMessage]failureRecord
 	away               map[uint64][]failureRecord // messages that have returned to the broker, by fingerprint
 	sweptAt            time.Time                  // when expired records were last removed from away

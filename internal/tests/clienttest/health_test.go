@@ -321,3 +321,92 @@ func TestHealthNoticesThatAWholeBacklogIsHandedBack(t *testing.T) {
 		require.NoError(t, g.Close(g.within(time.Minute)))
 	})
 }
+
+func TestFirstFailureIsAStallOnlyIfItHoldsUpOthers(t *testing.T) {
+	type row struct {
+		texts []string
+		held  int
+		want  string
+	}
+	withRigs(t, map[string]row{
+		"alone":              {texts: []string{"bad"}},
+		"two, without group": {texts: []string{"bad", "bad too"}},
+		"its group waits":    {texts: []string{"a/bad", "a/next"}, want: "stalled"},
+		"the window is full": {texts: []string{"bad", "next"}, held: 1, want: "stalled"},
+	}, func(t *testing.T, g *rig, row row) {
+		g.dial()
+		g.publish("q", row.texts...)
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Held: row.held, Backoff: func(int) time.Duration { return 40 * time.Second }}, failBad(io.EOF))
+		g.requireHealth(29*time.Second, "")
+		time.Sleep(4 * time.Second)
+		g.requireHealth(6*time.Second, row.want)
+		time.Sleep(4 * time.Second)
+		g.requireHealth(time.Minute, "stalled") // after the second failure
+	})
+}
+
+func TestHealthNoticesThatEverythingIsGivenUp(t *testing.T) {
+	withRigs(t, everyConsume(), func(t *testing.T, g *rig, consume consumeFunc) {
+		g.dial()
+		var cured atomic.Bool
+		consume(g, fromQueue("q"), amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named("dead")}, func(amqpjms.View) error {
+			if cured.Load() {
+				return nil
+			}
+			return amqpjms.Permanent(io.EOF)
+		})
+		defer g.keepBusy()()
+		g.requireHealth(4*time.Minute+45*time.Second, "")
+		time.Sleep(15 * time.Second)
+		g.requireHealth(10*time.Minute, "has given up on every message")
+		g.broker.Cut()
+		time.Sleep(10 * time.Second)
+		g.requireHealth(time.Minute, "has given up on every message")
+		cured.Store(true)
+		time.Sleep(6 * time.Second)
+		g.requireHealth(time.Minute, "")
+	})
+}
+
+func TestHealthAfterGivingUpEndsWithTheMessages(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.consume(fromQueue("q"), nil, givingUp)
+		stop := g.keepBusy()
+		time.Sleep(6 * time.Minute)
+		stop()
+		g.requireHealth(4*time.Minute, "has given up on every message")
+		time.Sleep(time.Minute + time.Second)
+		g.requireHealth(time.Minute, "")
+		g.publish("q", "one more")
+		g.requireHealth(time.Minute, "has given up on every message")
+	})
+}
+
+func TestHealthOfServicesThatGiveUpOnPurpose(t *testing.T) {
+	withRigs(t, map[string]func(g *rig, second int){
+		"a validator rejects 30%": func(g *rig, second int) {
+			if second%10 < 3 {
+				g.publish("q", "bad")
+			} else {
+				g.publish("q", "good")
+			}
+		},
+		"a burst of bad messages": func(g *rig, second int) {
+			if second == 0 || second == 400 {
+				g.publish("q", numbered("bad", 200)...)
+			}
+		},
+		"a sorter of dead letters": func(g *rig, _ int) {
+			g.store("q", &amqp.Message{ApplicationProperties: map[string]any{"DeadLetterSource": "orders"}, Value: "bad"})
+		},
+	}, func(t *testing.T, g *rig, publish func(*rig, int)) {
+		g.dial()
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named("dead")}, failBad(amqpjms.ErrPermanent))
+		for second := range 600 {
+			publish(g, second)
+			g.requireHealth(time.Second, "")
+		}
+		require.GreaterOrEqual(t, g.consumer().GivenUp, int64(180))
+	})
+}
