@@ -457,3 +457,48 @@ func (q *brokerJQueue) Next() ([]byte, func(amqptest.Disposition)) {
 		}
 	}
 }
+
+// The annotations are those of RabbitMQ's mc_amqp, for a message that a dead-letter exchange has moved.
+func TestMessageInARetryLoopGetsNoFurtherCopy(t *testing.T) {
+	type row struct {
+		rejectedFrom, lastQueue, lastReason string
+		copies                              string
+	}
+	withRigs(t, map[string]row{
+		"back from the retry queue":    {"q", "retry", "expired", ""},
+		"delayed by a waiting queue":   {"", "waiting", "expired", "a"},
+		"rejected from another queue":  {"other", "retry", "expired", "a"},
+		"moved back from a dead queue": {"q", "q", "rejected", "a"},
+	}, func(t *testing.T, g *rig, row row) {
+		g.serveRabbitMQ(nil)
+		g.dial()
+		deaths := []map[any]any{{amqp.Symbol("queue"): row.lastQueue, amqp.Symbol("reason"): amqp.Symbol(row.lastReason)}}
+		if row.rejectedFrom != "" {
+			deaths = append(deaths, map[any]any{amqp.Symbol("queue"): row.rejectedFrom, amqp.Symbol("reason"): amqp.Symbol("rejected")})
+		}
+		g.store(rabbitSource, &amqp.Message{Value: "a", Annotations: amqp.Annotations{
+			"x-opt-deaths": deaths, "x-last-death-queue": row.lastQueue, "x-last-death-reason": row.lastReason,
+		}})
+		require.NoError(t, <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 1}, givingUp))
+		require.Equal(t, row.copies, g.storedTexts(rabbitSafety))
+		require.Equal(t, 1, g.rejections())
+	})
+}
+
+func TestSafetyQueueIsDeclaredAfterARefusedLookUp(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		requests := g.serveRabbitMQ(nil)
+		serve := g.broker.Manage
+		g.broker.Manage = func(method, path string, body map[string]any) (string, any) {
+			if method == "GET" {
+				return "403", "refused"
+			}
+			return serve(method, path, body)
+		}
+		g.dial()
+		g.publish(rabbitSource, "a")
+		require.NoError(t, <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 1}, givingUp))
+		require.Equal(t, "PUT "+rabbitSafety, requests.String())
+		require.Equal(t, "a", g.storedTexts(rabbitSafety))
+	})
+}
