@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"math"
 	"os"
 	"os/signal"
 	"strconv"
@@ -97,30 +96,6 @@ func ExampleClient_Consume_streamFilter() {
 	events := amqpjms.Consumer{Destination: amqpjms.Queue.Named("events")}
 	err = client.Consume(ctx, events, options, func(ctx context.Context, v amqpjms.View) error {
 		log.Println(v.Property("n").Long())
-		return nil
-	})
-	if err != nil {
-		log.Print(err)
-	}
-}
-
-// A consumer of a RabbitMQ 4.3 quorum queue lifts its consumer timeout, so that it can retry a message for days.
-func ExampleClient_Consume_consumerTimeout() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	defer stop()
-	client, err := amqpjms.Dial(ctx, "amqp://127.0.0.1", nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer client.Close(context.Background())
-
-	options := &amqpjms.ConsumeOptions{Link: func(o *amqp.ReceiverOptions) {
-		o.Properties = map[string]any{"rabbitmq:consumer-timeout": uint32(math.MaxUint32)} // in milliseconds: 49 days
-	}}
-	orders := amqpjms.Consumer{Destination: amqpjms.Queue.Named("orders")}
-	err = client.Consume(ctx, orders, options, func(ctx context.Context, v amqpjms.View) error {
-		body, err := v.Payload()
-		log.Println(string(body), err)
 		return nil
 	})
 	if err != nil {

@@ -153,7 +153,7 @@ func (l *messageLockWatch) noteEnd(lost *lostLink) {
 type recallWatch struct{ run *workRun }
 
 const (
-	recallRemedy = "lift that timeout as docs/brokers/rabbitmq.md shows; ConsumeOptions.Attempts would also give up on good messages in an outage"
+	recallRemedy = "lift that timeout by leaving rabbitmq:consumer-timeout out of ConsumeOptions.Link; ConsumeOptions.Attempts would also give up on good messages in an outage"
 	errRecalled  = reason("stalled: a message keeps failing past the queue's consumer timeout, and the broker sends no more until the Client is done with that message: " + recallRemedy)
 )
 

@@ -5,7 +5,6 @@ package interop
 import (
 	"context"
 	"errors"
-	"math"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -19,9 +18,9 @@ import (
 )
 
 // checkConsumerTimeout has one message fail for longer than the consumer timeout of a quorum queue, and then sends 20 more.
-// It runs without a remedy, and with each one of docs/brokers/rabbitmq.md.
+// The Client lifts that timeout, unless ConsumeOptions.Link keeps it.
 //
-// The Client warns once per Consume call, and Status.Err is set while the message keeps failing. An operator can change the
+// With the timeout, the Client warns once per Consume call, and Status.Err is set while the message keeps failing. An operator can change the
 // timeout with the queue argument x-consumer-timeout, or the policy key consumer-timeout. A policy cannot exceed the
 // argument, and running consumers keep their old timeout.
 //
@@ -35,17 +34,17 @@ import (
 // HungAfter, so a shorter timeout needs a shorter HungAfter.
 func checkConsumerTimeout(t *testing.T, b broker) {
 	const timeout, later = 3 * time.Second, 20
-	lift := func(o *amqp.ReceiverOptions) {
-		o.Properties = map[string]any{"rabbitmq:consumer-timeout": uint32(math.MaxUint32)}
+	keep := func(o *amqp.ReceiverOptions) {
+		o.Properties = map[string]any{"rabbitmq:consumer-timeout": nil}
 	}
 	for name, row := range map[string]struct {
 		options amqpjms.ConsumeOptions
 		stalls  bool
 		dead    []string
 	}{
-		"no remedy":     {stalls: true},
-		"Attempts":      {options: amqpjms.ConsumeOptions{Attempts: 3}, dead: []string{"failing"}},
-		"link property": {options: amqpjms.ConsumeOptions{Link: lift}},
+		"default":            {},
+		"kept":               {options: amqpjms.ConsumeOptions{Link: keep}, stalls: true},
+		"kept, and Attempts": {options: amqpjms.ConsumeOptions{Link: keep, Attempts: 3}, dead: []string{"failing"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := b.site(t)

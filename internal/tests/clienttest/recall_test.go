@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"math"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/stretchr/testify/require"
 )
@@ -197,5 +199,34 @@ func TestWhichDispositionsAreConsumerTimeouts(t *testing.T) {
 		time.Sleep(time.Minute)
 		require.Equal(t, row.want, strings.Contains(fmt.Sprint(q.Status().Err), "consumer timeout"), "Status.Err")
 		require.Equal(t, row.want, q.warnings() > 0, "a warning")
+	})
+}
+
+func TestConsumerTimeoutIsLifted(t *testing.T) {
+	const name = "rabbitmq:consumer-timeout"
+	const lifted, aMinute = name + "\x70\xff\xff\xff\xff", name + "\x70\x00\x00\xea\x60" // as uints
+	type row struct {
+		product, version string
+		properties       map[string]any // that ConsumeOptions.Link sets
+		want             string
+	}
+	withRigs(t, map[string]row{
+		"by default":              {namedRabbit, "4.3.0", nil, lifted},
+		"beside other properties": {namedRabbit, "4.3.0", map[string]any{"rabbitmq:priority": int32(1)}, lifted},
+		"the user's timeout":      {namedRabbit, "4.3.0", map[string]any{name: uint32(60_000)}, aMinute},
+		"the queue's timeout":     {namedRabbit, "4.3.0", map[string]any{name: nil}, ""},
+		"before 4.3":              {namedRabbit, "4.2.5", nil, ""},
+		"another product":         {namedArtemis, "4.3.0", nil, ""},
+	}, func(t *testing.T, g *rig, row row) {
+		g.announce(row.product, row.version)
+		g.dial()
+		before := maps.Clone(row.properties)
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Link: func(o *amqp.ReceiverOptions) { o.Properties = row.properties }}, nil)
+		require.Equal(t, 1, g.frames("attach", row.want))
+		require.Equal(t, row.want != "", g.frames("attach", name) > 0)
+		for own := range row.properties {
+			require.True(t, own == name || g.frames("attach", own) == 1, own)
+		}
+		require.Equal(t, before, row.properties)
 	})
 }
