@@ -338,6 +338,19 @@ func TestLastDeliveryIsCopiedBeforeItIsHandled(t *testing.T) {
 	})
 }
 
+func TestLastDeliveryIsCopiedAfterAReconnect(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.serveRabbitMQ(nil)
+		g.dial()
+		g.broker.Cut()
+		time.Sleep(time.Second)
+		require.EqualValues(t, 1, g.Status().Reconnects)
+		g.publishFromQuorumQueue(20, "1")
+		require.NoError(t, <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 1}, failFor("none", nil)))
+		require.Equal(t, "1", g.storedTexts(rabbitSafety))
+	})
+}
+
 func TestLastDeliveryIsCopiedOverASlowLink(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.serveRabbitMQ(nil)

@@ -55,7 +55,8 @@ type record struct {
 type lastDelivery struct {
 	job     *job
 	at      time.Duration
-	unheard bool // the connection had already ended for the Client, which the broker had not noticed
+	opened  time.Duration // when its connection was dialed
+	unheard bool          // the connection had already ended for the Client, which the broker had not noticed
 }
 
 func (m *message) noteFailure(err error, now time.Duration) {
@@ -111,7 +112,7 @@ type withheld struct {
 func (w *world) noteDelivery(r *receiver, e *entry) {
 	e.holder, r.mostHeld = r, max(r.mostHeld, len(r.unsettled))
 	if r.job != nil && w.copiesAtLimit() && e.returns == w.deliveryLimit-1 {
-		e.lastDelivery = &lastDelivery{r.job, w.now(), r.conn.socket.failed}
+		e.lastDelivery = &lastDelivery{r.job, w.now(), r.conn.socket.opened, r.conn.socket.failed}
 	}
 	if e.group != "" && r.firstGroupAt == 0 {
 		r.firstGroupAt = math.MaxInt64

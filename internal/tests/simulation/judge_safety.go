@@ -87,8 +87,10 @@ func (w *world) judgeLastCopy(m *message) {
 	if last == nil || m.hasLastCopy || !w.needsLastCopy(last.job.consumerPlan, m) {
 		return
 	}
-	c := last.job.client
-	troubleEnd := max(c.disturbedUntil, w.alarmUntil, w.manager.until, w.queues[m.to.safety.name].blockedUntil)
+	troubleEnd := max(w.alarmUntil, w.manager.until, w.queues[m.to.safety.name].blockedUntil)
+	if c := last.job.client; c.disturbedUntil >= last.opened { // a fault of an earlier connection is no excuse
+		troubleEnd = max(troubleEnd, c.disturbedUntil)
+	}
 	if !w.allows(lastCopyFails, last.unheard || troubleEnd > 0 && troubleEnd+redeclareLimit >= last.at || w.transferTime() >= safetyCopyLimit) {
 		w.fail(copiesAreRight, m, "%s has not copied %s in its last delivery, although nothing has hindered that", last.job.name, m.label)
 	}

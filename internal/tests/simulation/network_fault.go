@@ -20,6 +20,7 @@ func (c *client) dial(context.Context, string, string) (net.Conn, error) {
 		return nil, errors.New("connection refused")
 	}
 	s := c.newSocket(c, fmt.Sprintf("%s/%d", c.name, len(c.sockets)+1))
+	s.opened = c.now()
 	c.sockets = append(c.sockets, s)
 	if c.socket == nil || c.socket.failed { // otherwise its first attach tells what it is for
 		c.socket = s
