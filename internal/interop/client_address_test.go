@@ -38,6 +38,25 @@ func TestClientRefusesAddressesThatCloseClassic(t *testing.T) {
 	require.Zero(t, c.Status().Reconnects)
 }
 
+func TestClientRefusesNamesThatArtemisMisreads(t *testing.T) {
+	t.Parallel()
+	s := installedArtemis().site(t)
+	c, withOptions := s.service(t), s.node(t, "orders?consumer-priority=5")
+	in := c.mailbox(t, withOptions.consumer())
+	for _, q := range []node{withOptions, s.node(t, "orders::a::b")} {
+		_, err := c.Send(patiently(t), q.producer(), amqpjms.NewText("refused"))
+		require.ErrorIs(t, err, amqpjms.ErrNotSent)
+		require.ErrorIs(t, err, amqpjms.ErrPermanent)
+	}
+	s.transmit(t, withOptions.destination, &amqp.Message{Value: "stranded"}) // plain go-amqp shows why
+	c.sendTexts(t, s.node(t, "orders"), "without options")
+	in.expect(t, "without options")
+
+	questions := c.mailbox(t, s.topic(t, s.name+".faq.*").consumer())
+	c.sendTexts(t, s.topic(t, s.name+".faq.why?"), "because")
+	questions.expect(t, "because")
+}
+
 func TestClientOutlivesMalformedReplyTo(t *testing.T) {
 	t.Parallel()
 	answer := func(v amqpjms.View) *amqpjms.Message { return amqpjms.NewText("re: " + textIn(v)) }

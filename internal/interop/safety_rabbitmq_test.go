@@ -36,6 +36,7 @@ func TestSafetyCopyOnRabbitMQ(t *testing.T) {
 	t.Run("a reader with a dead-letter exchange", r.testReaderWithExchange)
 	t.Run("dead-lettering by an argument", r.testArgument)
 	t.Run("dead-lettering by a policy", r.testPolicy)
+	t.Run("a policy's retry loop", r.testRetryLoop)
 	t.Run("half are poison", r.testHalfArePoison)
 	t.Run("a deleted safety queue", r.testDeletedSafetyQueue)
 	t.Run("a virtual host", r.testVirtualHost)
@@ -148,6 +149,25 @@ func (r safetyRabbit) testPolicy(t *testing.T) {
 				b.requireIn(t, admin, letters)
 			})
 		}
+	}
+}
+
+// The policies named "loop" move a rejected message to a retry queue, from which it soon returns.
+func (r safetyRabbit) testRetryLoop(t *testing.T) {
+	for _, queueType := range []string{"classic", "quorum"} {
+		t.Run(queueType, func(t *testing.T) {
+			c, q, tries := r.service(t), r.declare(t, "loop."+queueType, map[string]any{"x-queue-type": queueType}), 0
+			r.declare(t, "retry."+queueType, map[string]any{"x-message-ttl": int64(10), "x-dead-letter-exchange": "", "x-dead-letter-routing-key": q.destination.Name})
+			c.sendTexts(t, q, "payment")
+			require.NoError(t, c.Consume(patiently(t), q.consumer(), &amqpjms.ConsumeOptions{Limit: 31}, func(ctx context.Context, v amqpjms.View) error {
+				tries++
+				if tries < 31 {
+					return refuseAll(ctx, v)
+				}
+				return nil
+			}))
+			assert.Equal(t, []string{"payment"}, c.textsIn(t, safetyQueueOf(q).destination.Name))
+		})
 	}
 }
 
