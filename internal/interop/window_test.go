@@ -104,7 +104,6 @@ func TestWindowSharesSlowJobs(t *testing.T) {
 // What is held is what the broker has sent, less what was handled. The two brokers here keep large
 // messages on disk.
 func TestWindowLimitsBytes(t *testing.T) {
-	t.Parallel()
 	const size, limit = 5_000_000, 100_000_000
 	run := func(name string, watch time.Duration, result error) {
 		t.Run(name, func(t *testing.T) {

@@ -14,7 +14,7 @@ jar --create --no-compress --file target/interop.jar -C target/classes .
 cat >target/options <<-END
 	-cp "$PWD/target/interop.jar$(printf ':%s' "$PWD"/target/lib/*.jar)"
 	--enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow # for Netty
-	-XX:+UnlockDiagnosticVMOptions -XX:-AOTAdapterCaching # Java 25 would warn of those on standard output
+	-XX:+UnlockDiagnosticVMOptions -XX:-AOTAdapterCaching # Java 25 would print warnings about cached adapters to standard output
 END
 java @target/options -Xmx512m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:AOTCacheOutput=target/interop.aot \
 	interop.Warmup target/warmup >target/warmup.log 2>&1 || { cat target/warmup.log; exit 1; }

@@ -4,14 +4,19 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.net.InetAddress;
 import java.net.ServerSocket;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
 
 /**
  * {@code Warmup DIR} runs each broker and JMS client for a moment, with their data in DIR. build.sh saves the classes that this
  * loads in an ahead-of-time cache, because the tests start hundreds of JVMs, which would each load and verify them again.
  */
 public final class Warmup {
+    private static final Set<Integer> PORTS = new HashSet<>(); // that freePort has returned
+
     private Warmup() {}
 
     private interface Broker {
@@ -77,13 +82,15 @@ public final class Warmup {
                 throw new IllegalStateException(e);
             }
         });
-        ready.acquire();
+        if (!ready.tryAcquire(5, TimeUnit.MINUTES)) {
+            throw new IllegalStateException("the broker on port " + port + " did not start");
+        }
         return port;
     }
 
     private static int freePort() throws IOException {
         try (ServerSocket socket = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            return socket.getLocalPort();
+            return PORTS.add(socket.getLocalPort()) ? socket.getLocalPort() : freePort();
         }
     }
 }
