@@ -269,14 +269,19 @@ func (l *login) goMissing(t *testing.T) {
 		clients[1].mailbox(t, amqpjms.Consumer{Destination: topic.destination, Subscription: "shared", Shared: true}),
 		clients[2].mailbox(t, amqpjms.Consumer{Destination: queue.destination, PreSettled: true}),
 	}
-	sender := l.dial(t)
+	exposed := l.dial(t) // it has a subscriber, and sends too
+	exposed.mailbox(t, topic.consumer())
+	fixed := dialService(t, "amqps://"+l.user+":old@127.0.0.1:"+l.site.passwordPort, l.site.options()) // it has no Credentials
 	stop := l.site.as(t, "admin").keepSending(t, topic, queue)
 	l.setAtBroker(t, "")
 	back := time.After(15 * time.Second)
 	time.Sleep(loginCheckedAfter)
 	if l.closesRefusedLogin() {
-		_, err := sender.Send(limitedTo(t, 4*time.Second), l.queue("out").producer(), amqpjms.NewText("refused")) // it can wait for a new connection
-		l.assertRefused(t, err, "Send")
+		for _, c := range []service{exposed, fixed} {
+			_, err := c.Send(limitedTo(t, 2*time.Second), l.queue("out").producer(), amqpjms.NewText("refused")) // it can wait for a new connection
+			l.assertRefused(t, err, "Send")
+			require.Eventually(t, func() bool { return errors.Is(c.Status().Err, amqpjms.ErrUnauthorized) }, patience, 10*time.Millisecond, "a refused reconnect")
+		}
 	} else {
 		for _, c := range clients {
 			_, err := c.Send(patiently(t), l.queue("out").producer(), amqpjms.NewText("refused"))
@@ -286,7 +291,12 @@ func (l *login) goMissing(t *testing.T) {
 	}
 	<-back
 	l.setAtBroker(t, "old")
-	sender.sendTexts(t, l.queue("out"), "accepted")
+	exposed.sendTexts(t, l.queue("out"), "accepted")
+	if l.closesRefusedLogin() {
+		assert.EqualValues(t, 1, exposed.Status().Reconnects)
+		_, err := fixed.Send(patiently(t), l.queue("out").producer(), amqpjms.NewText("too late"))
+		assert.ErrorIs(t, err, amqpjms.ErrUnauthorized)
+	}
 	sent := stop()
 	for i, in := range mailboxes {
 		in.expect(t, sent...)

@@ -30,6 +30,7 @@ func IdentifierLen(s string) int {
 	return at
 }
 
+// identifierStart uses Go's Unicode tables, which can be newer than Java's. It then accepts a few new letters that Java refuses.
 func identifierStart(r rune) bool {
 	return r <= 0xffff && (unicode.IsLetter(r) || unicode.In(r, unicode.Nl, unicode.Sc, unicode.Pc))
 }

@@ -260,7 +260,7 @@ func TestCallbacks(t *testing.T) {
 		wanted := slices.Concat(functionFields(reflect.TypeFor[amqpjms.ClientOptions]()), functionFields(reflect.TypeFor[amqpjms.ConsumeOptions]()))
 		client := reflect.TypeFor[*amqpjms.Client]()
 		for m := range client.Methods() {
-			if m := m; m.Type.In(m.Type.NumIn()-1).Kind() == reflect.Func {
+			if m.Type.In(m.Type.NumIn()-1).Kind() == reflect.Func {
 				wanted = append(wanted, m.Name)
 			}
 		}
