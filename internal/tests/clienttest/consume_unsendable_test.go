@@ -152,6 +152,17 @@ func TestExpiredMessageThatCannotBeResentIsGivenUp(t *testing.T) {
 	})
 }
 
+func TestExpiredMessageThatATxCannotResendIsGivenUp(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publishExpiring("1", "old", "2")
+		require.NoError(t, g.ConsumeTx(g.within(time.Minute), fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 3}, func(_ context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+			return tx.Resend(amqpjms.Queue.Named("out"), v, nil)
+		}))
+		require.Equal(t, []string{"1", "2"}, g.queued("out"))
+	})
+}
+
 func TestExpiryGivesUpOnNoOtherFailure(t *testing.T) {
 	type row struct {
 		text string
@@ -159,7 +170,8 @@ func TestExpiryGivesUpOnNoOtherFailure(t *testing.T) {
 	}
 	withRigs(t, map[string]row{
 		"an expired message in an outage":       {"old", errors.New("the database is down")},
-		"a live message with an expired output": {"1", amqpjms.ErrExpired},
+		"a live message with an expired output": {"1", errors.Join(amqpjms.ErrUnsendable, amqpjms.ErrExpired)},
+		"a renewed copy that waited too long":   {"old", amqpjms.ErrExpired},
 	}, func(t *testing.T, g *rig, row row) {
 		g.dial()
 		g.publishExpiring(row.text)
