@@ -13,12 +13,20 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Each attempt takes longer than the longest pause, so another retry is always due when a handler becomes free.
+// Together the attempts take longer than the longest pause, so another retry is always due when a handler becomes free.
 func TestGoodMessagesPassSlowRetries(t *testing.T) {
-	type row struct{ handlers, bad int }
+	type row struct {
+		handlers, bad int
+		each          time.Duration
+	}
+	const slow = 11 * time.Second
+	rows := map[string]row{
+		"two": {1, 2, slow}, "five": {1, 5, slow}, "two for each handler": {4, 8, slow},
+		"many with a short timeout": {1, 25, 500 * time.Millisecond}, "more with a shorter one": {1, 120, 100 * time.Millisecond},
+	}
 	for name, consume := range everyConsume() {
 		t.Run(name, func(t *testing.T) {
-			withRigs(t, map[string]row{"two": {1, 2}, "five": {1, 5}, "two for each handler": {4, 8}}, func(t *testing.T, g *rig, row row) {
+			withRigs(t, rows, func(t *testing.T, g *rig, row row) {
 				g.dial()
 				g.publish("q", numbered("bad", row.bad)...)
 				var good, retries atomic.Int32
@@ -32,7 +40,7 @@ func TestGoodMessagesPassSlowRetries(t *testing.T) {
 						return nil
 					}
 					retries.Add(1)
-					time.Sleep(11 * time.Second)
+					time.Sleep(row.each)
 					return io.EOF
 				})
 				time.Sleep(3 * time.Minute)
@@ -42,7 +50,7 @@ func TestGoodMessagesPassSlowRetries(t *testing.T) {
 
 				retries.Store(0)
 				time.Sleep(5 * time.Minute)
-				require.GreaterOrEqual(t, int(retries.Load()), 12*row.handlers, "retries still get about half of the time")
+				require.Greater(t, time.Duration(retries.Load())*row.each, 2*time.Minute*time.Duration(row.handlers), "retries still get about half of the time")
 			})
 		})
 	}
