@@ -498,6 +498,36 @@ func TestMessageInARetryLoopGetsNoFurtherCopy(t *testing.T) {
 	})
 }
 
+// A queue of the same name on the next broker may have no policy.
+func TestRelayedMessageHasLeftItsRetryLoop(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.serveRabbitMQ(nil)
+		g.dial()
+		looping := viewAsReceived(&amqp.Message{Value: "a", Annotations: amqp.Annotations{
+			"x-opt-deaths":       []map[any]any{{amqp.Symbol("queue"): "q", amqp.Symbol("reason"): amqp.Symbol("rejected")}},
+			"x-last-death-queue": "retry", "x-last-death-reason": "expired",
+		}})
+		require.NoError(t, g.Forward(g.within(time.Minute), amqpjms.Queue.Named("q"), looping))
+		require.NoError(t, <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 1}, givingUp))
+		require.Equal(t, "a", g.storedTexts(rabbitSafety))
+	})
+}
+
+// The source may have its own dead-lettering, so a safety queue would get a second letter of each failure.
+func TestFailedLookUpDeclaresNoSafetyQueue(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		requests := g.serveRabbitMQ(nil)
+		g.broker.Manage = func(method, _ string, _ map[string]any) (string, any) {
+			fmt.Fprint(requests, method)
+			return "503", "unavailable"
+		}
+		g.dial()
+		g.publish(rabbitSource, "a")
+		require.NoError(t, <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 1}, givingUp))
+		require.Equal(t, "GET", requests.String())
+	})
+}
+
 func TestSafetyQueueIsDeclaredAfterARefusedLookUp(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		requests := g.serveRabbitMQ(nil)
