@@ -269,10 +269,11 @@ func (v View) deaths() []map[any]any {
 
 // isLetter reports whether the Client, Classic, RabbitMQ or Artemis has noted that a message was dead-lettered. On
 // RabbitMQ, one that has only expired may be an ordinary message that a waiting queue has delayed.
+// Artemis leaves the same note when it diverts a message, so that counts as a letter too.
 func (v View) isLetter() bool {
 	rabbitReason := textOf(v.Annotation(annotationLastDeathReason))
 	return v.ApplicationProperty(propertyDeadLetterSource).Exists() || v.ApplicationProperty(propertyClassicCause).Exists() ||
-		rabbitReason != "" && rabbitReason != "expired" || v.Annotation("x-opt-ORIG-QUEUE").Exists()
+		rabbitReason != "" && rabbitReason != "expired" || v.artemisNote("ORIG-QUEUE").Exists()
 }
 
 // letterOf reads the notes of a message in the peer's dead-letter queue dead. A malformed note counts as absent.
@@ -322,13 +323,16 @@ func (l *Letter) readRabbitNotes() DestinationKind {
 	return Queue
 }
 
-func (l *Letter) readArtemisNotes() DestinationKind {
-	note := func(name string) Value { // a property if the sender did not use AMQP
-		if a := l.Annotation("x-opt-" + name); a.Exists() {
-			return a
-		}
-		return l.ApplicationProperty("_AMQ_" + strings.ReplaceAll(name, "-", "_"))
+// artemisNote returns what Artemis has noted when it moved the message. That is a property if the sender did not use AMQP.
+func (v View) artemisNote(name string) Value {
+	if a := v.Annotation("x-opt-" + name); a.Exists() {
+		return a
 	}
+	return v.ApplicationProperty("_AMQ_" + strings.ReplaceAll(name, "-", "_"))
+}
+
+func (l *Letter) readArtemisNotes() DestinationKind {
+	note := l.artemisNote
 	address, _, _ := strings.Cut(textOf(note("ORIG-ADDRESS")), "::")
 	l.Source = textOf(note("ORIG-QUEUE"))
 	if l.Source != "" && address != "" && l.Source != address {
