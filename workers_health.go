@@ -165,7 +165,7 @@ func (r *workRun) holdsUpOthers(m *heldMessage) bool {
 			return true
 		}
 	}
-	return r.held >= min(r.window.Limit(r.load()), r.tally.remaining())
+	return r.isFull()
 }
 
 // lastText returns the text of the latest failure.

@@ -1,6 +1,7 @@
 package clienttest
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -17,12 +19,19 @@ import (
 func TestGoodMessagesPassSlowRetries(t *testing.T) {
 	type row struct {
 		handlers, bad int
-		each          time.Duration
+		each, wait    time.Duration
 	}
-	const slow = 11 * time.Second
+	const slow, longest, ms = 11 * time.Second, 10 * time.Second, time.Millisecond
 	rows := map[string]row{
-		"two": {1, 2, slow}, "five": {1, 5, slow}, "two for each handler": {4, 8, slow},
-		"many with a short timeout": {1, 25, 500 * time.Millisecond}, "more with a shorter one": {1, 120, 100 * time.Millisecond},
+		"two":                       {1, 2, slow, longest},
+		"five":                      {1, 5, slow, longest},
+		"two for each handler":      {4, 8, slow, longest},
+		"many with a short timeout": {1, 25, 500 * ms, longest},
+		"more with a shorter one":   {1, 120, 100 * ms, longest},
+		"a short pause":             {1, 7, 100 * ms, 500 * ms},
+		"no pause":                  {1, 2, 300 * ms, 0},
+		"no pause, alone":           {1, 1, 300 * ms, 0},
+		"no pause, four handlers":   {4, 7, 100 * ms, 0},
 	}
 	for name, consume := range everyConsume() {
 		t.Run(name, func(t *testing.T) {
@@ -31,6 +40,9 @@ func TestGoodMessagesPassSlowRetries(t *testing.T) {
 				g.publish("q", numbered("bad", row.bad)...)
 				var good, retries atomic.Int32
 				o := amqpjms.ConsumeOptions{Handlers: row.handlers}
+				if row.wait != longest { // which is the default
+					o.Backoff = func(int) time.Duration { return row.wait }
+				}
 				if name == "ConsumeBatches" {
 					o.Batch = 1
 				}
@@ -57,16 +69,24 @@ func TestGoodMessagesPassSlowRetries(t *testing.T) {
 }
 
 func TestFlakyJobKeepsItsHandlersBusy(t *testing.T) {
-	const handlers, messages, attempts = 16, 320, 3
-	withRigs(t, map[string]time.Duration{"quick": 100 * time.Millisecond, "slow": 5 * time.Second}, func(t *testing.T, g *rig, each time.Duration) {
+	const attempts = 4
+	type row struct {
+		options amqpjms.ConsumeOptions
+		each    time.Duration
+	}
+	withRigs(t, map[string]row{
+		"16 handlers, quick": {amqpjms.ConsumeOptions{Handlers: 16, Limit: 320}, 100 * time.Millisecond},
+		"16 handlers, slow":  {amqpjms.ConsumeOptions{Handlers: 16, Limit: 320}, 5 * time.Second},
+		"one handler":        {amqpjms.ConsumeOptions{Handlers: 1, Limit: 100}, 500 * time.Millisecond},
+		"a small window":     {amqpjms.ConsumeOptions{Handlers: 2, Limit: 100, Held: 10}, 500 * time.Millisecond},
+	}, func(t *testing.T, g *rig, row row) {
 		g.dial()
-		g.publish("q", numbered("", messages)...)
+		g.publish("q", numbered("", row.options.Limit)...)
 		var mu sync.Mutex
 		tried := map[string]int{}
 		start := time.Now()
-		o := &amqpjms.ConsumeOptions{Handlers: handlers, Limit: messages}
-		require.NoError(t, <-g.consume(fromQueue("q"), o, func(_ context.Context, v amqpjms.View) error {
-			time.Sleep(each)
+		require.NoError(t, <-g.consume(fromQueue("q"), &row.options, func(_ context.Context, v amqpjms.View) error {
+			time.Sleep(row.each)
 			mu.Lock()
 			defer mu.Unlock()
 			tried[textIn(v)]++
@@ -75,7 +95,34 @@ func TestFlakyJobKeepsItsHandlersBusy(t *testing.T) {
 			}
 			return nil
 		}))
-		ideal := messages * attempts * each / handlers
-		require.Less(t, time.Since(start), ideal*5/4+3*time.Second)
+		ideal := row.each * time.Duration(row.options.Limit*attempts/row.options.Handlers)
+		require.Less(t, time.Since(start), ideal*11/10+5*time.Second)
+	})
+}
+
+func TestQuickRetriesDoNotRestWithSlowOnes(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", "bad", "bad too")
+		var first time.Time
+		failures := 0
+		g.consume(fromQueue("q"), nil, func(_ context.Context, v amqpjms.View) error {
+			if textIn(v) != "flaky" {
+				time.Sleep(11 * time.Second)
+				return io.EOF
+			}
+			time.Sleep(time.Millisecond)
+			first = cmp.Or(first, time.Now())
+			failures++
+			if failures < 4 {
+				return io.EOF
+			}
+			assert.Less(t, time.Since(first), 12*time.Second, "at most one slow attempt comes between")
+			return nil
+		})
+		time.Sleep(3 * time.Minute)
+		g.publish("q", "flaky")
+		time.Sleep(2 * time.Minute)
+		require.Equal(t, "flaky", g.handled.String())
 	})
 }
