@@ -267,11 +267,21 @@ func (v View) deaths() []map[any]any {
 	return deaths
 }
 
+// lastDeathReason returns why RabbitMQ has last dead-lettered the message, or "". A copy lacks the annotation for that, but
+// has the notes, in which the newest comes first.
+func (v View) lastDeathReason() string {
+	why := textOf(v.Annotation(annotationLastDeathReason))
+	if deaths := v.deaths(); why == "" && len(deaths) > 0 {
+		why, _ = textFrom(deaths[0]["reason"])
+	}
+	return why
+}
+
 // isLetter reports whether the Client, Classic, RabbitMQ or Artemis has noted that a message was dead-lettered. On
 // RabbitMQ, one that has only expired may be an ordinary message that a waiting queue has delayed.
 // Artemis leaves the same note when it diverts a message, so that counts as a letter too.
 func (v View) isLetter() bool {
-	rabbitReason := textOf(v.Annotation(annotationLastDeathReason))
+	rabbitReason := v.lastDeathReason()
 	return v.ApplicationProperty(propertyDeadLetterSource).Exists() || v.ApplicationProperty(propertyClassicCause).Exists() ||
 		rabbitReason != "" && rabbitReason != "expired" || v.artemisNote("ORIG-QUEUE").Exists()
 }
@@ -314,7 +324,7 @@ func (l *Letter) readClientNotes(p *Peer) DestinationKind {
 
 func (l *Letter) readRabbitNotes() DestinationKind {
 	l.Source = textOf(l.Annotation(annotationLastDeathQueue))
-	l.Reason = textOf(l.Annotation(annotationLastDeathReason))
+	l.Reason = l.lastDeathReason()
 	for _, death := range l.deaths() {
 		if t, _ := death["last-time"].(time.Time); t.After(l.Time) {
 			l.Time = t

@@ -37,6 +37,7 @@ func TestSafetyCopyOnRabbitMQ(t *testing.T) {
 	t.Run("dead-lettering by an argument", r.testArgument)
 	t.Run("dead-lettering by a policy", r.testPolicy)
 	t.Run("a policy's retry loop", r.testRetryLoop)
+	t.Run("a forwarded letter", r.testForwardedLetter)
 	t.Run("half are poison", r.testHalfArePoison)
 	t.Run("a deleted safety queue", r.testDeletedSafetyQueue)
 	t.Run("a virtual host", r.testVirtualHost)
@@ -169,6 +170,28 @@ func (r safetyRabbit) testRetryLoop(t *testing.T) {
 			assert.Equal(t, []string{"payment"}, c.textsIn(t, safetyQueueOf(q).destination.Name))
 		})
 	}
+}
+
+// A copy has no x-last-death-reason, so its reason must be found among the notes of its two deaths.
+func (r safetyRabbit) testForwardedLetter(t *testing.T) {
+	leadingTo := func(next string) map[string]any {
+		return map[string]any{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": next}
+	}
+	c, parked, dead := r.service(t), r.queue(t, "sorted.parked"), r.queue(t, "sorted.dead")
+	work, waiting := r.declare(t, "sorted.work", leadingTo("sorted.dead")), leadingTo("sorted.work")
+	waiting["x-message-ttl"] = int64(10)
+	c.sendTexts(t, r.declare(t, "sorted.waiting", waiting), "payment")
+	one := &amqpjms.ConsumeOptions{Limit: 1}
+	require.NoError(t, c.Consume(patiently(t), work.consumer(), one, refuseAll))
+	require.NoError(t, c.Consume(patiently(t), dead.consumer(), one, func(ctx context.Context, v amqpjms.View) error {
+		return c.Forward(ctx, parked.destination, v)
+	}))
+	var notes []string
+	require.NoError(t, c.DeadLetters(patiently(t), parked.destination, func(l amqpjms.Letter) error {
+		notes = append(notes, l.Source, l.Reason)
+		return nil
+	}))
+	assert.Equal(t, []string{"sorted.work", "rejected"}, notes)
 }
 
 // poisonAmong sends messages, and returns the texts of the healthy ones and of the poison.
