@@ -267,21 +267,11 @@ func (v View) deaths() []map[any]any {
 	return deaths
 }
 
-// lastDeathReason returns why RabbitMQ has last dead-lettered the message, or "". A copy lacks the annotation for that, but
-// has the notes, in which the newest comes first.
-func (v View) lastDeathReason() string {
-	why := textOf(v.Annotation(annotationLastDeathReason))
-	if deaths := v.deaths(); why == "" && len(deaths) > 0 {
-		why, _ = textFrom(deaths[0]["reason"])
-	}
-	return why
-}
-
 // isLetter reports whether the Client, Classic, RabbitMQ or Artemis has noted that a message was dead-lettered. On
 // RabbitMQ, one that has only expired may be an ordinary message that a waiting queue has delayed.
 // Artemis leaves the same note when it diverts a message, so that counts as a letter too.
 func (v View) isLetter() bool {
-	rabbitReason := v.lastDeathReason()
+	rabbitReason := textOf(v.Annotation(annotationLastDeathReason))
 	return v.ApplicationProperty(propertyDeadLetterSource).Exists() || v.ApplicationProperty(propertyClassicCause).Exists() ||
 		rabbitReason != "" && rabbitReason != "expired" || v.artemisNote("ORIG-QUEUE").Exists()
 }
@@ -324,8 +314,12 @@ func (l *Letter) readClientNotes(p *Peer) DestinationKind {
 
 func (l *Letter) readRabbitNotes() DestinationKind {
 	l.Source = textOf(l.Annotation(annotationLastDeathQueue))
-	l.Reason = l.lastDeathReason()
-	for _, death := range l.deaths() {
+	l.Reason = textOf(l.Annotation(annotationLastDeathReason))
+	deaths := l.deaths()
+	if l.Reason == "" && len(deaths) > 0 { // a copy has only the notes, in which the newest comes first
+		l.Reason, _ = textFrom(deaths[0]["reason"])
+	}
+	for _, death := range deaths {
 		if t, _ := death["last-time"].(time.Time); t.After(l.Time) {
 			l.Time = t
 		}
