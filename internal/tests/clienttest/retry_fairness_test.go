@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -68,6 +69,33 @@ func TestGoodMessagesPassSlowRetries(t *testing.T) {
 	}
 }
 
+func TestNewMessagesGetHalfOfTheTime(t *testing.T) {
+	const ms = time.Millisecond
+	withRigs(t, map[string]map[time.Duration]int{ // how many messages fail after each time
+		"slow and quicker failures": {6 * time.Second: 2, 400 * ms: 20},
+		"as long as the pause":      {400 * ms: 25},
+		"many short ones":           {100 * ms: 100},
+	}, func(t *testing.T, g *rig, failing map[time.Duration]int) {
+		g.dial()
+		for each, n := range failing {
+			g.publish("q", slices.Repeat([]string{each.String()}, n)...)
+		}
+		g.consume(fromQueue("q"), nil, func(_ context.Context, v amqpjms.View) error {
+			each, err := time.ParseDuration(textIn(v))
+			if err != nil {
+				time.Sleep(100 * ms)
+				return nil
+			}
+			time.Sleep(each)
+			return io.EOF
+		})
+		time.Sleep(3 * time.Minute)
+		g.publish("q", numbered("good", 1000)...)
+		time.Sleep(3 * time.Minute)
+		require.Greater(t, g.consumer().Handled, int64(800), "half of the time is enough for 900")
+	})
+}
+
 func TestFlakyJobKeepsItsHandlersBusy(t *testing.T) {
 	const attempts = 4
 	type row struct {
@@ -111,7 +139,7 @@ func TestQuickRetriesDoNotRestWithSlowOnes(t *testing.T) {
 				time.Sleep(11 * time.Second)
 				return io.EOF
 			}
-			time.Sleep(time.Millisecond)
+			time.Sleep(50 * time.Millisecond)
 			first = cmp.Or(first, time.Now())
 			failures++
 			if failures < 4 {
