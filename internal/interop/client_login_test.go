@@ -21,9 +21,8 @@ func startBrokerJWith(t *testing.T, port string, configuration []byte) {
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "interop"), 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "interop", "broker-j.json"), configuration, 0o600))
 	cmd := java("EmbeddedBrokerJ", port)
-	classpath := &cmd.Args[slices.Index(cmd.Args, "-cp")+1]
-	*classpath = dir + string(os.PathListSeparator) + *classpath // before the usual configuration
-	_, err := cmd.StdinPipe()                                    // it runs until standard input closes
+	cmd.Args = slices.Insert(cmd.Args, 1, "-Xbootclasspath/a:"+dir) // before the usual configuration
+	_, err := cmd.StdinPipe()                                       // it runs until standard input closes
 	require.NoError(t, err)
 	startPeer(t, "EmbeddedBrokerJ", cmd).waitFor(t, "READY "+port, startLimit)
 }
