@@ -254,11 +254,7 @@ type Letter struct {
 	topic string // the name of its topic, if it is known to be a subscriber's
 }
 
-const (
-	propertyClassicCause      = "dlqDeliveryFailureCause"
-	annotationLastDeathQueue  = "x-last-death-queue" // RabbitMQ's, as is the next
-	annotationLastDeathReason = "x-last-death-reason"
-)
+const propertyClassicCause = "dlqDeliveryFailureCause"
 
 // deaths returns RabbitMQ's notes of each queue and reason for which it has dead-lettered the message.
 func (v View) deaths() []map[any]any {
