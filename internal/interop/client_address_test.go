@@ -43,14 +43,21 @@ func TestClientRefusesNamesThatArtemisMisreads(t *testing.T) {
 	s := installedArtemis().site(t)
 	c, withOptions := s.service(t), s.node(t, "orders?consumer-priority=5")
 	in := c.mailbox(t, withOptions.consumer())
-	for _, q := range []node{withOptions, s.node(t, "orders::a::b")} {
+	requireRefused := func(q node) {
 		_, err := c.Send(patiently(t), q.producer(), amqpjms.NewText("refused"))
 		require.ErrorIs(t, err, amqpjms.ErrNotSent)
 		require.ErrorIs(t, err, amqpjms.ErrPermanent)
 	}
-	s.transmit(t, withOptions.destination, &amqp.Message{Value: "stranded"}) // plain go-amqp shows why
-	c.sendTexts(t, s.node(t, "orders"), "without options")
-	in.expect(t, "without options")
+	requireRefused(s.node(t, "orders::a::b"))
+	if s.broker.isAtLeast(2, 35) {
+		requireRefused(withOptions)
+		s.transmit(t, withOptions.destination, &amqp.Message{Value: "stranded"}) // plain go-amqp shows why
+		c.sendTexts(t, s.node(t, "orders"), "without options")
+		in.expect(t, "without options")
+	} else {
+		c.sendTexts(t, withOptions, "the whole name")
+		in.expect(t, "the whole name")
+	}
 
 	questions := c.mailbox(t, s.topic(t, s.name+".faq.*").consumer())
 	c.sendTexts(t, s.topic(t, s.name+".faq.why?"), "because")

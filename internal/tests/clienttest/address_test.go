@@ -135,15 +135,17 @@ func TestNoCallSendsToANameThatArtemisMisreads(t *testing.T) {
 
 func TestNamesThatArtemisReadsAsWritten(t *testing.T) {
 	type row struct {
-		product string
-		to      amqpjms.Destination
+		product, version string
+		to               amqpjms.Destination
 	}
 	withRigs(t, map[string]row{
-		"a topic with a question mark": {namedArtemis, amqpjms.Topic.Named("faq.why?")},
-		"an address and its queue":     {namedArtemis, amqpjms.Queue.Named("orders::a")},
-		"behind a router":              {"qpid-dispatch-router", amqpjms.Queue.Named("orders?a=b")},
+		"a topic with a question mark": {namedArtemis, "2.58.0", amqpjms.Topic.Named("faq.why?")},
+		"an address and its queue":     {namedArtemis, "2.58.0", amqpjms.Queue.Named("orders::a")},
+		"before consumers had options": {namedArtemis, "2.34.0", amqpjms.Queue.Named("orders?a=b")},
+		"behind a router":              {"qpid-dispatch-router", "", amqpjms.Queue.Named("orders?a=b")},
 	}, func(t *testing.T, g *rig, row row) {
-		g.broker.Product, g.options.Peer = row.product, amqpjms.Artemis()
+		g.announce(row.product, row.version)
+		g.options.Peer = amqpjms.Artemis()
 		g.dial()
 		_, err := g.Send(g.within(time.Minute), amqpjms.Producer{Destination: row.to}, amqpjms.NewText("text"))
 		require.NoError(t, err)
