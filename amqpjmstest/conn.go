@@ -80,8 +80,7 @@ func (c *connection) Open(o protocol.Open) protocol.Greeting {
 		}
 	}
 	c.clientID = o.Container
-	// The platform tells a Client that this Artemis stands in for the broker that ClientOptions.Peer describes.
-	properties := map[string][]byte{"product": wire.AppendString(nil, product), "platform": wire.AppendString(nil, "amqpjmstest")}
+	properties := map[string][]byte{"product": wire.AppendString(nil, product)}
 	return protocol.Greeting{MaxFrame: maxFrame, Offers: offers, Properties: properties}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/Azure/go-amqp"
@@ -169,33 +170,69 @@ func TestAnyPeerHasItsSelectorCheckedForTheBroker(t *testing.T) {
 	})
 }
 
-// amqpjmstest announces Artemis, but a test that names another product gets that product's rules.
-func TestTestBrokerStandsInForThePeersProduct(t *testing.T) {
-	dial := func(peer amqpjms.Peer) *amqpjms.Client {
+// onTestBroker runs a test with a Client of amqpjmstest that has this ClientOptions.Peer.
+func onTestBroker(t *testing.T, peer amqpjms.Peer, test func(*testing.T, *amqpjmstest.Broker, *amqpjms.Client)) {
+	synctest.Test(t, func(t *testing.T) {
 		broker := amqpjmstest.NewBroker()
+		defer broker.Close()
 		options := broker.Options()
 		options.Peer = peer
 		c := must(amqpjms.Dial(t.Context(), "amqp://test", options))
-		t.Cleanup(func() {
-			require.NoError(t, c.Close(context.Background()))
-			broker.Close()
-		})
-		require.Equal(t, peer, c.Peer())
-		return c
-	}
-	job, ignore := &amqpjms.ConsumeOptions{UntilEmpty: true}, func(context.Context, amqpjms.View) error { return nil }
-	classic, rabbit := dial(amqpjms.ActiveMQ()), dial(amqpjms.RabbitMQ())
-	require.NoError(t, classic.Consume(t.Context(), amqpjms.Consumer{Destination: amqpjms.Topic.Named("news"), Selector: "JMSPriority > 4"}, job, ignore))
-	require.ErrorIs(t, rabbit.Consume(t.Context(), amqpjms.Consumer{Destination: amqpjms.Queue.Named("q"), Browse: true}, job, ignore), amqpjms.ErrUnsupported)
-	require.ErrorIs(t, rabbit.Transact(t.Context(), sending("x", "a")), amqpjms.ErrUnsupported)
+		defer c.Close(context.Background())
+		test(t, broker, c)
+	})
+}
 
-	request := amqpjms.NewText("")
-	request.ReplyTo = amqpjms.TemporaryQueue.Named("r") // which Resend would refuse to take to another product
-	must(classic.Send(t.Context(), toQueue("q"), request))
-	require.NoError(t, classic.Consume(t.Context(), fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 1}, func(ctx context.Context, v amqpjms.View) error {
-		assert.NoError(t, classic.Resend(ctx, amqpjms.Queue.Named("next"), v, nil))
-		return nil
-	}))
+func TestConnectionToTestBrokerHasOnePeer(t *testing.T) {
+	for _, peer := range []amqpjms.Peer{amqpjms.ActiveMQ(), amqpjms.BrokerJ(), amqpjms.RabbitMQ(), amqpjms.RabbitMQ3(), amqpjms.ServiceBus(), {Topics: true}} {
+		t.Run(peer.Product, func(t *testing.T) {
+			onTestBroker(t, peer, func(t *testing.T, broker *amqpjmstest.Broker, c *amqpjms.Client) {
+				assert.Equal(t, amqpjms.Artemis().Product, c.Peer().Product)
+				assert.Equal(t, peer.QueuePrefix, c.Peer().QueuePrefix)
+
+				request := amqpjms.NewText("a")
+				request.ReplyTo = amqpjms.TemporaryQueue.Named("r") // which Resend would refuse to take to another product
+				assert.Equal(t, c.Peer(), must(c.Send(t.Context(), toQueue("q"), request)).Peer)
+				next := amqpjms.Queue.Named("next")
+				require.NoError(t, c.Consume(t.Context(), fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 1}, func(ctx context.Context, v amqpjms.View) error {
+					assert.NoError(t, c.Resend(ctx, next, v, nil))
+					return nil
+				}))
+				assert.Len(t, broker.Messages(next), 1)
+			})
+		})
+	}
+}
+
+// A test of a service for RabbitMQ must fail where the service would, and find its dead letters in DLQ.
+func TestTestBrokerWithRabbitMQsPeer(t *testing.T) {
+	onTestBroker(t, amqpjms.RabbitMQ(), func(t *testing.T, _ *amqpjmstest.Broker, c *amqpjms.Client) {
+		one, refuse := &amqpjms.ConsumeOptions{Limit: 1}, func(context.Context, amqpjms.View) error { return amqpjms.ErrPermanent }
+		selecting, delaying := fromQueue("q"), toQueue("q")
+		selecting.Selector, delaying.DeliveryDelay = "n = 1", time.Hour
+		assert.ErrorIs(t, c.Consume(t.Context(), selecting, one, refuse), amqpjms.ErrUnsupported)
+		assert.ErrorIs(t, c.Transact(t.Context(), sending("x", "a")), amqpjms.ErrUnsupported)
+		_, err := c.Send(t.Context(), delaying, amqpjms.NewText("a"))
+		assert.ErrorIs(t, err, amqpjms.ErrUnsupported)
+		assert.ErrorContains(t, err, "the configured peer cannot delay (ClientOptions.Peer)")
+
+		must(c.Send(t.Context(), toQueue("q"), amqpjms.NewText("a")))
+		require.NoError(t, c.Consume(t.Context(), fromQueue("q"), one, refuse))
+		letters := 0
+		require.NoError(t, c.DeadLetters(t.Context(), amqpjms.Queue.Named("DLQ"), func(amqpjms.Letter) error { letters++; return nil }))
+		assert.Equal(t, 1, letters)
+	})
+}
+
+// A subscription of Artemis has no JMSPriority, so a test with any Peer must write AMQPriority.
+func TestTestBrokerSelectsByArtemissNamesForAnyPeer(t *testing.T) {
+	onTestBroker(t, amqpjms.ActiveMQ(), func(t *testing.T, _ *amqpjmstest.Broker, c *amqpjms.Client) {
+		job, ignore := &amqpjms.ConsumeOptions{UntilEmpty: true}, func(context.Context, amqpjms.View) error { return nil }
+		news := amqpjms.Consumer{Destination: amqpjms.Topic.Named("news"), Selector: "JMSPriority > 4"}
+		require.ErrorContains(t, c.Consume(t.Context(), news, job, ignore), "write AMQPriority")
+		news.Selector = "AMQPriority > 4"
+		require.NoError(t, c.Consume(t.Context(), news, job, ignore))
+	})
 }
 
 // A release means that a topic has no subscribers only at RabbitMQ. At any other broker, the message is lost.
@@ -219,18 +256,4 @@ func TestReleaseIsAnErrorUnlessPeerAndBrokerAreRabbitMQ(t *testing.T) {
 		_, err := g.Send(t.Context(), amqpjms.Producer{Destination: amqpjms.Topic.Named("news")}, amqpjms.NewText(""))
 		require.ErrorIs(t, err, r.want)
 	})
-}
-
-func TestTestBrokerStandsInForPeerWithoutProduct(t *testing.T) {
-	broker := amqpjmstest.NewBroker()
-	defer broker.Close()
-	options := broker.Options()
-	options.Peer = amqpjms.Peer{Topics: true, Selects: true, TemporaryQueues: true}
-	c := must(amqpjms.Dial(t.Context(), "amqp://test", options))
-	defer c.Close(context.Background())
-	job, ignore := &amqpjms.ConsumeOptions{UntilEmpty: true}, func(context.Context, amqpjms.View) error { return nil }
-	byPriority := amqpjms.Consumer{Destination: amqpjms.Topic.Named("news"), Selector: "JMSPriority > 4"} // Artemis mishandles it
-	require.NoError(t, c.Consume(t.Context(), byPriority, job, ignore))
-	browser := amqpjms.Consumer{Destination: amqpjms.Queue.Named("q"), Browse: true}
-	require.ErrorIs(t, c.Consume(t.Context(), browser, job, ignore), amqpjms.ErrUnsupported)
 }
