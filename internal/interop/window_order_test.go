@@ -4,6 +4,7 @@ package interop
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/amqpjms/amqpjms"
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // A quorum queue and ActiveMQ Classic put a message that returns again behind those that returned
@@ -71,12 +73,60 @@ func TestWindowKeepsOrderOfSending(t *testing.T) {
 	}
 }
 
+// A restarted consumer begins with a slow start even if Held is set, so each stop finds most returned messages at the broker.
+func TestHeldKeepsOrderOverRestartsInOutage(t *testing.T) {
+	t.Parallel()
+	onAllAtOnce(t, func(t *testing.T, s *site) {
+		j := &jobQueue{t: t, site: s, groups: 5}
+		if s.broker.product == rabbit { // before 4.3, the default limit would end the test's messages at the 21st stop
+			require.NoError(t, s.management.declare(t.Context(), s.name, map[string]any{"x-queue-type": "quorum", "x-delivery-limit": int32(100)}))
+			j.node = s.broker.node(t, "queue", amqpjms.Queue.Named(s.name))
+		} else {
+			j.node = s.queue(t, s.name)
+		}
+		j.add(300)
+		options := amqpjms.ConsumeOptions{Handlers: 2, Held: 1000, NoSafetyCopy: true}
+
+		// Classic counts only the deliveries of a lost link, and the slow start needs two of those.
+		proxy := startFaultProxy(t, s.hostPort, func() proxyTaps { return proxyTaps{} })
+		for restart := range 30 {
+			consumer := dialService(t, s.broker.urlAt("amqp", proxy.hostPort), amqpjms.ClientOptions{})
+			running, stop := context.WithCancel(t.Context())
+			var consuming sync.WaitGroup
+			consuming.Go(func() {
+				assert.NoError(t, consumer.Consume(running, j.consumer(), &options, func(context.Context, amqpjms.View) error {
+					time.Sleep(20 * time.Millisecond)
+					return errors.New("the database is down")
+				}))
+			})
+			if restart == 0 {
+				for cuts := range int64(3) {
+					j.await(func() bool {
+						status := consumer.Status()
+						return status.Reconnects == cuts && len(status.Consumers) == 1 && status.Consumers[0].Held == j.sent && status.Consumers[0].Err == nil
+					})
+					if cuts < 2 {
+						proxy.cut()
+					}
+				}
+			}
+			time.Sleep(time.Duration(restart%5) * 25 * time.Millisecond)
+			stop()
+			consuming.Wait()
+			consumer.close(t)
+		}
+		s.service(t).start(t, j.consumer(), options, j.handle)
+		j.audit()
+		j.auditOrder(j.sent)
+	}, installedRabbitMQ(), installedActiveMQ())
+}
+
 // ActiveMQ Classic does not mark the messages that a replica releases. Another that has run for long
 // takes over their groups, and must not return only some of them.
 //
 // On Classic or a quorum queue, a group can be reordered if a consumer crashes or loses its connection while an earlier
-// consumer's messages are being redelivered. A small Held, such as 16, usually makes that rare, but turns off the protection
-// from crashes, and ConsumeTx on Classic can need a large Held.
+// consumer's messages are being redelivered. A small Held, such as 16, usually makes that rare, but ConsumeTx on Classic
+// can need a large Held.
 func TestWindowKeepsOrderAfterTakeover(t *testing.T) {
 	const inherited, own = 256, 344
 	for _, interruption := range []string{"stop", "cut"} {

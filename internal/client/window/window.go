@@ -10,7 +10,7 @@
 //
 // Slow start overrides all three. If a consumer's first messages were already delivered several times, it takes them
 // one by one, because one of them may have crashed the previous process. On a broker whose locks expire, a pending
-// retry also overrides all three.
+// retry also overrides all three. A window of a fixed size begins with a slow start too, if its messages can return to a queue.
 //
 // An adaptive window does not bound memory during a burst, because credit counts messages and is issued before their
 // size is known. Do not use AMQP's session window as a bound: Artemis and Classic then buffer the messages and run out
@@ -30,6 +30,9 @@ const (
 	// SlowStartLimit is how long after the first message to call [Window.EndSlowStart].
 	SlowStartLimit = 10 * time.Second
 
+	// QuietStart, plus two round trips, is how long after the attach to call [Window.EndSlowStart] if [Window.AwaitsFirst].
+	QuietStart = time.Second
+
 	// Suspect is the delivery count from which a message is suspected of crashing the previous process.
 	Suspect = 3
 
@@ -44,7 +47,7 @@ type Window struct {
 	handlers, batch int
 	base            int // one batch for each handler
 	maxSize         int
-	fixed           bool
+	fixed, guarded  bool
 	link            Link
 
 	slowStart bool
@@ -121,14 +124,29 @@ func New(handlers, batch, most int) *Window {
 	return &Window{handlers: handlers, batch: batch, base: handlers * batch, maxSize: most, slowStart: true}
 }
 
-// Fixed returns a window whose size is always n. A fixed window ignores its [Link], so it never catches up, sheds
-// credit or limits top-ups.
+// Fixed returns a window whose size is always n. It ignores its [Link], so it never catches up, sheds credit or limits
+// top-ups.
 func Fixed(n int) *Window { return &Window{batch: 1, maxSize: n, fixed: true} }
+
+// Guarded is like [Fixed], but the window begins with a slow start. That leaves returned messages at the broker, so the
+// window also catches up.
+func Guarded(n int) *Window {
+	return &Window{batch: 1, maxSize: n, fixed: true, guarded: true, slowStart: true}
+}
+
+// AwaitsFirst reports whether a [Guarded] window is in its slow start, and its link has had no message. If that lasts, the
+// queue is probably empty. The window must then open, because users set its size to be ready for a burst.
+func (w *Window) AwaitsFirst() bool { return w.guarded && w.slowStart && w.last.Delivery == 0 }
 
 // Size returns the target for held messages plus unused credit. If a handler is idle and no message is waiting, Size
 // also undoes the effect of [Window.Widen].
 func (w *Window) Size(l Load) int {
-	if w.fixed {
+	switch {
+	case w.fixed && w.slowStart && l.Active > 0:
+		return 1
+	case w.fixed && w.slowStart: // every held message waits for a retry or its group
+		return min(l.Held+1, w.maxSize)
+	case w.fixed:
 		return w.maxSize
 	}
 	if l.Idle && l.Waiting() == 0 {
@@ -222,12 +240,15 @@ func (w *Window) CatchUp() {
 	}
 }
 
-// WatchesGroups reports whether [Arrival.NewGroup] matters.
-func (w *Window) WatchesGroups() bool { return w.link.Reorders && w.link.HidesReleases }
+// WatchesGroups reports whether [Arrival.NewGroup] matters. A fixed window has credit for a new group's messages anyway.
+func (w *Window) WatchesGroups() bool { return !w.fixed && w.link.Reorders && w.link.HidesReleases }
 
-// Attached notes a new link. A fixed window ignores the call.
+// Attached notes a new link. A [Fixed] window ignores the call, and a [Guarded] one notes only what it needs to catch up.
 func (w *Window) Attached(l Link) {
-	if w.fixed {
+	switch {
+	case w.guarded:
+		l = Link{RoundTrip: l.RoundTrip, Reorders: l.Reorders, HidesReleases: l.HidesReleases}
+	case w.fixed:
 		return
 	}
 	w.link, w.last = l, Arrival{}
@@ -247,6 +268,9 @@ func (w *Window) Lost(n int) {
 	heldOnlySome := w.maybeInherited > 0
 	if w.redelivered > 0 {
 		heldOnlySome = n <= w.maxSize/2
+	}
+	if w.fixed {
+		heldOnlySome = w.slowStart && w.redelivered > 0
 	}
 	w.sizeAtLoss = n
 	if heldOnlySome && w.Behind() {

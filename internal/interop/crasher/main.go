@@ -20,6 +20,7 @@ func main() {
 	queue := flag.String("queue", "", "name of the queue")
 	poison := flag.String("poison", "", "text of the message that ends the process with status 3")
 	handlers := flag.Int("handlers", 1, "number of handlers")
+	held := flag.Int("held", 0, "size of the prefetch window")
 	flag.Parse()
 	ctx := context.Background()
 	client, err := amqpjms.Dial(ctx, *url, nil)
@@ -27,7 +28,7 @@ func main() {
 		log.Fatal(err)
 	}
 	from := amqpjms.Consumer{Destination: amqpjms.Queue.Named(*queue)}
-	log.Fatal(client.Consume(ctx, from, &amqpjms.ConsumeOptions{Handlers: *handlers}, func(_ context.Context, v amqpjms.View) error {
+	log.Fatal(client.Consume(ctx, from, &amqpjms.ConsumeOptions{Handlers: *handlers, Held: *held}, func(_ context.Context, v amqpjms.View) error {
 		time.Sleep(10 * time.Millisecond)
 		text, err := v.Text()
 		if text.Or("") == *poison {

@@ -94,6 +94,7 @@ func TestUntilEmptyAsksAgainAfterMessages(t *testing.T) {
 		var asked atomic.Bool
 		g.broker.IgnoresDrain = func() bool { return !asked.Swap(true) }
 		g.dial()
+		g.publish("q", "opener") // which opens the window
 		done := g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{UntilEmpty: true, Held: 2}, nil)
 		for _, text := range []string{"a", "b"} {
 			time.Sleep(10 * time.Second)
@@ -101,7 +102,7 @@ func TestUntilEmptyAsksAgainAfterMessages(t *testing.T) {
 		}
 		g.publish("q", "c")
 		require.NoError(t, <-done)
-		require.Equal(t, "a b c", g.handled.String())
+		require.Equal(t, "opener a b c", g.handled.String())
 	})
 }
 

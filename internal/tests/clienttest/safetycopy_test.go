@@ -318,16 +318,17 @@ func TestLastDeliveryIsCopiedBeforeItIsHandled(t *testing.T) {
 	}, func(t *testing.T, g *rig, row row) {
 		requests := g.serveRabbitMQ(nil)
 		g.dial()
+		g.publishFromQuorumQueue(0, "0") // which opens the window
 		g.publishFromQuorumQueue(row.returns, "1", "2", "3")
-		row.options.Held = 3
+		row.options.Held = 4
 		atFirstCall := -1
-		require.NoError(t, <-g.consume(fromQueue("q"), &row.options, func(context.Context, amqpjms.View) error {
-			if atFirstCall < 0 {
+		require.NoError(t, <-g.consume(fromQueue("q"), &row.options, func(_ context.Context, v amqpjms.View) error {
+			if textIn(v) == "1" {
 				atFirstCall = len(g.broker.Messages(rabbitSafety))
 			}
 			return nil
 		}))
-		require.Equal(t, "1 2 3", g.handled.String())
+		require.Equal(t, "0 1 2 3", g.handled.String())
 		require.Equal(t, row.declares, strings.Contains(requests.String(), "PUT"))
 		require.Equal(t, row.copies, g.storedTexts(rabbitSafety))
 		require.Len(t, g.stored(rabbitSafety), atFirstCall)

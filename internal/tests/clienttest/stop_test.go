@@ -144,6 +144,7 @@ func TestStopIsQuickUnlessWaitingCanSaveAMessage(t *testing.T) {
 		g.broker.IgnoresDrain = func() bool { return true }
 		g.dial()
 		done := g.consume(r.from, &amqpjms.ConsumeOptions{Held: 10}, nil)
+		time.Sleep(2 * time.Second) // the window has opened, and no returned message is on its way
 		start := time.Now()
 		require.NoError(t, g.Close(t.Context()))
 		require.NoError(t, <-done)

@@ -129,22 +129,73 @@ func TestWindowReadsPastStuckGroup(t *testing.T) {
 }
 
 func TestWindowStartsSlowlyFromThirdDelivery(t *testing.T) {
-	type row struct{ earlier, returned, alone int }
+	type row struct{ held, earlier, returned, alone int }
 	withRigs(t, map[string]row{
-		"second delivery":     {1, 5, 0},
-		"until a lower count": {2, 5, 5},
-		"for at most 10 s":    {2, 100, 10},
+		"second delivery":           {0, 1, 5, 0},
+		"until a lower count":       {0, 2, 5, 5},
+		"for at most 10 s":          {0, 2, 100, 10},
+		"Held, second delivery":     {50, 1, 5, 0},
+		"Held, until a lower count": {50, 2, 5, 5},
+		"Held, for at most 10 s":    {50, 2, 100, 10},
 	}, func(t *testing.T, g *rig, row row) {
 		g.dial()
 		g.publishReturned("q", row.earlier, numbered("old", row.returned)...)
 		g.publish("q", numbered("new", 100)...)
-		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Handlers: 4}, taking(time.Second))
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Handlers: 4, Held: row.held}, taking(time.Second))
 		for range row.alone {
 			require.Equal(t, 1, g.consumer().Held)
 			time.Sleep(time.Second)
 		}
-		require.Equal(t, 4, g.consumer().Held)
+		require.Equal(t, cmp.Or(row.held, 4), g.consumer().Held)
 	})
+}
+
+// Users set Held so that a preferred replica or a subscriber takes a whole burst, which needs the credit beforehand.
+func TestHeldOpensOnEmptyQueue(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Held: 100}, taking(time.Minute))
+		synctest.Sleep(1100 * time.Millisecond)
+		flows := g.frames("flow", "")
+		g.publish("q", numbered("", 150)...)
+		require.Equal(t, 100, g.consumer().Held)
+		require.Equal(t, flows, g.frames("flow", ""), "the credit was there before the burst")
+	})
+}
+
+// The slow start holds only some of the returned messages, and Classic puts them behind the others if they return alone.
+func TestHeldKeepsOrderOverRestartsInOutage(t *testing.T) {
+	for seed := range uint64(testsize.Pick(12, 300)) {
+		withRig(t, func(t *testing.T, g *rig) {
+			random := rand.New(rand.NewPCG(seed, 1))
+			g.classic()
+			g.dial()
+			texts := numbered("a/", 400)
+			g.publishReturned("q", int(seed%4), texts[:300]...)
+			g.publish("q", texts[300:]...)
+			o := &amqpjms.ConsumeOptions{Held: 1000}
+			for range 30 {
+				ctx, stop := context.WithCancel(t.Context())
+				took := time.Duration(random.IntN(3)) * time.Second
+				ended := inBackground(func() error {
+					return g.Consume(ctx, fromQueue("q"), o, func(context.Context, amqpjms.View) error {
+						time.Sleep(took)
+						return io.EOF
+					})
+				})
+				time.Sleep(time.Duration(random.IntN(3e9)))
+				if seed%2 == 1 && random.IntN(10) == 0 {
+					g.broker.Cut()
+					time.Sleep(5 * time.Second)
+				}
+				stop()
+				require.NoError(t, <-ended)
+			}
+			o.Limit = len(texts)
+			require.NoError(t, <-g.consume(fromQueue("q"), o, nil))
+			require.Equal(t, texts, strings.Fields(g.handled.String()), "seed %d", seed)
+		})
+	}
 }
 
 // Qpid JMS writes this count if a sender sets JMSXDeliveryCount to 0.
