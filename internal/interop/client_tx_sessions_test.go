@@ -13,6 +13,21 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// Answered requests leave some sessions open for the next ones. Broker-J closes a connection that begins a 257th session.
+func TestIdleSessionsOfRequestsStayWithinTheLimit(t *testing.T) {
+	t.Parallel()
+	on(t, func(t *testing.T, s *site) {
+		c, questions, replies, in := s.service(t), s.node(t, "questions"), s.node(t, "replies"), s.node(t, "in")
+		s.service(t).respond(t, questions)
+		c.request(t, questions, replies.destination, 20)
+		for range 254 {
+			c.mailbox(t, in.consumer())
+		}
+		c.request(t, questions, replies.destination, 5)
+		require.Zero(t, c.Status().Reconnects)
+	}, installedBrokerJ())
+}
+
 // Each request with a named reply queue holds a session until it is answered.
 func TestConsumeTxWaitsForSessionsOfRequests(t *testing.T) {
 	t.Parallel()

@@ -26,6 +26,13 @@ func (c *Conn) HasSession() bool {
 	return len(c.in.sessions) > 0
 }
 
+// HasSession reports whether the link's session is open, even if the link has ended.
+func (l *Link) HasSession() bool {
+	l.conn.mu.Lock()
+	defer l.conn.mu.Unlock()
+	return !l.session.sealed
+}
+
 // begin starts tracking a session, and reports whether its begin frame may be sent yet. The frame must wait if go-amqp
 // reuses a channel before it has answered the peer's end frame there. c.mu is held.
 func (c *Conn) begin(f *frame) bool {

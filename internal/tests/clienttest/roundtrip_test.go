@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -104,7 +105,7 @@ func TestRoundTripsOfDialAndFirstSend(t *testing.T) {
 	})
 }
 
-// The begin, the attach and the transfer take one round trip each, even while the previous request's link is ending.
+// The attach and the transfer take one round trip each, even while the previous request's link is ending.
 func TestRoundTripsOfNamedRequest(t *testing.T) {
 	type row struct {
 		product string
@@ -112,13 +113,14 @@ func TestRoundTripsOfNamedRequest(t *testing.T) {
 		want    int
 	}
 	withRigs(t, map[string]row{
-		"Artemis":                        {"apache-activemq-artemis", false, 3},
-		"Broker-J":                       {namedBrokerJ, false, 3},
-		"own id, whose credit goes late": {"apache-activemq-artemis", true, 4},
+		"Artemis":                        {"apache-activemq-artemis", false, 2},
+		"Broker-J":                       {namedBrokerJ, false, 2},
+		"own id, whose credit goes late": {"apache-activemq-artemis", true, 3},
 	}, func(t *testing.T, g *rig, r row) {
 		g.broker.Product = r.product
 		g.dialDistantRequester()
 		g.askByName("attaches the sender", amqpjms.ID{})
+		g.askByName("begins a second session", amqpjms.ID{})
 		for i := range 5 {
 			var id amqpjms.ID
 			if r.ownID {
@@ -127,8 +129,49 @@ func TestRoundTripsOfNamedRequest(t *testing.T) {
 			require.EqualValues(t, r.want, roundTripsOf(func() { g.askByName(fmt.Sprint(i), id) }))
 		}
 		time.Sleep(2 * oneTrip)
-		require.Equal(t, 6, g.frames("end", ""))
+		require.Zero(t, g.frames("end", ""))
 		require.Empty(t, g.queued("replies"))
+	})
+}
+
+// An idle session counts toward the broker's limit, and the broker drops a connection that exceeds the limit.
+func TestIdleSessionsOfRequestsStayWithinTheLimit(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		const sessions = 140 // with fewer than 128 to spare, no session is kept
+		g.broker.Sessions = sessions
+		g.dialDistantRequester()
+		for _, atOnce := range []int{2, 10, 2 * sessions} {
+			var answers []<-chan error
+			for range atOnce {
+				m := amqpjms.NewText("the same for all, because this broker ignores selectors")
+				m.ReplyTo = amqpjms.Queue.Named("replies")
+				answers = append(answers, g.request(m))
+			}
+			for _, answer := range answers {
+				require.NoError(t, <-answer)
+			}
+			time.Sleep(4 * oneTrip)
+		}
+		var attached atomic.Int64
+		for i := range sessions - 2 {
+			g.consume(fromQueue(fmt.Sprint("other", i)), &amqpjms.ConsumeOptions{Attached: func() { attached.Add(1) }}, nil)
+		}
+		time.Sleep(10 * oneTrip)
+		require.EqualValues(t, sessions-2, attached.Load())
+		g.askByName("beside all consumers", amqpjms.ID{})
+		require.Zero(t, g.Status().Reconnects)
+	})
+}
+
+func TestSessionOfRequestsIsReplacedNowAndThen(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.consume(fromQueue("q"), nil, g.echo)
+		for i := range 1500 {
+			g.askByName(fmt.Sprint(i), amqpjms.ID{})
+			synctest.Wait() // so that one session serves all requests
+		}
+		require.Equal(t, 1, g.frames("end", ""))
 	})
 }
 
@@ -167,7 +210,7 @@ func TestCloseWaitsForAnEndingReplyLink(t *testing.T) {
 		g.askByName("1", amqpjms.ID{})
 		require.NoError(t, g.Close(g.within(time.Minute)))
 		require.Equal(t, 1, g.frames("detach", ""))
-		require.Equal(t, 2, g.frames("end", ""))
+		require.Equal(t, 1, g.frames("end", ""))
 		require.Empty(t, g.queued("replies"))
 	})
 }

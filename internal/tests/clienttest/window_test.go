@@ -154,7 +154,7 @@ func TestWindowStartsSlowlyFromThirdDelivery(t *testing.T) {
 func TestHeldOpensOnEmptyQueue(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.dial()
-		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Held: 100}, taking(time.Minute))
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Held: 100}, taking(time.Second))
 		synctest.Sleep(1100 * time.Millisecond)
 		flows := g.frames("flow", "")
 		g.publish("q", numbered("", 150)...)

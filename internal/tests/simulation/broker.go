@@ -27,6 +27,7 @@ type connection struct {
 
 	openSessions int
 	hadLink      bool // until then, a Client keeps the session that Dial has begun
+	replyLinks   int  // of named requests, each of which may leave its session for the next
 	senders      map[*protocol.Link]*sender
 	receivers    map[*protocol.Link]*receiver
 	transactions map[string]*transaction
@@ -128,6 +129,9 @@ func (c *connection) Open(o protocol.Open) protocol.Greeting {
 
 func (c *connection) Attach(l *protocol.Link) {
 	c.hadLink = true
+	if l.Selector != "" {
+		c.replyLinks++
+	}
 	if l.Address == management && c.quirks.hasQuorumQueues {
 		c.attachManagement(l)
 		return

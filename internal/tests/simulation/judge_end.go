@@ -158,7 +158,8 @@ func (w *world) judgeRest() {
 			w.trace.transaction = id
 			w.fail(workEnds, nil, "%s has left the transaction %s open", c.socket.name, id)
 		}
-		if n := c.protocol.IdleSessions(); n > 0 && (c.hadLink || n > 1) && !w.allows(closedSenderKeepsSession, n <= c.closedSenders()) {
+		const maxIdleSessions = 4
+		if n := c.protocol.IdleSessions() - min(c.replyLinks, maxIdleSessions); n > 0 && (c.hadLink || n > 1) && !w.allows(closedSenderKeepsSession, n <= c.closedSenders()) {
 			w.fail(workEnds, nil, "%s has left %d sessions without a link open", c.socket.name, n)
 		}
 		for _, r := range c.receivers {
