@@ -226,3 +226,18 @@ func TestStopKeepsGraceWhileSlowMessagesAreFetchedForSorting(t *testing.T) {
 		require.LessOrEqual(t, time.Since(began), o.Grace+time.Second, "the detach gets a second more")
 	})
 }
+
+// A large message is the likeliest to crash a process, and can take longer to arrive than an empty queue's silence lasts.
+func TestHeldKeepsItsSlowStartWhileTheFirstMessageArrives(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		address := g.dialSlowQuorumQueue(100_000)
+		for range 3 {
+			m := &amqp.Message{Annotations: amqp.Annotations{"x-delivery-count": int64(2)}, Data: [][]byte{make([]byte, 300_000)}}
+			g.broker.Publish(address, must(m.MarshalBinary()))
+		}
+		g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Held: 8}, taking(8*time.Second))
+		time.Sleep(10 * time.Second)
+		require.Equal(t, 1, g.consumer().Held)
+		require.Len(t, g.broker.Messages(address), 2)
+	})
+}
