@@ -60,20 +60,19 @@ func TestBridgeFromServiceBusSurvivesRestart(t *testing.T) {
 	q, far := target.queue(t, "bridged"), target.service(t)
 	for _, row := range []struct {
 		text  string
-		peer  amqpjms.Peer
+		url   string
 		byJMS bool // the sender has asked for the non-persistent mode
 		mode  amqpjms.DeliveryMode
 	}{
-		{text: "from Service Bus", peer: amqpjms.ServiceBus()},
-		{text: "from Artemis", peer: amqpjms.Artemis()},
-		{text: "non-persistent", peer: amqpjms.ServiceBus(), byJMS: true},
-		{text: "made persistent", peer: amqpjms.ServiceBus(), byJMS: true, mode: amqpjms.Persistent},
+		{text: "from Service Bus", url: asServiceBus},
+		{text: "from Artemis", url: "amqp://test"},
+		{text: "non-persistent", url: asServiceBus, byJMS: true},
+		{text: "made persistent", url: asServiceBus, byJMS: true, mode: amqpjms.Persistent},
 	} {
 		source := amqpjmstest.NewBroker()
 		t.Cleanup(source.Close)
 		options := source.Options()
-		options.Peer = row.peer
-		near := dialService(t, "amqp://test", *options)
+		near := dialService(t, row.url, *options)
 		if row.byJMS {
 			near.send(t, amqpjms.Producer{Destination: q.destination, Mode: amqpjms.NonPersistent}, amqpjms.NewText(row.text))
 		} else {
