@@ -26,7 +26,8 @@ func TestVariationsOfRabbitMQsSettings(t *testing.T) {
 	t.Run("a queue with its own dead-letter exchange", c.testOwnDeadLetterExchange)
 	t.Run("another virtual host", c.testAnotherVirtualHost)
 	t.Run("a consistent hash", c.testConsistentHash)
-	t.Run("waiting dead letters", c.testWaitingDeadLetters) // comes last, because it deletes dead
+	t.Run("waiting dead letters", c.testWaitingDeadLetters) // these two come last, because they delete dead
+	t.Run("a policy's overflow", c.testOverflowOfPolicy)
 }
 
 // Without a delivery limit, a quorum queue puts returned messages at its back.
@@ -81,7 +82,8 @@ func (c configured) testOwnDeadLetterExchange(t *testing.T) {
 		s.sendAndReject(t, q, "without the policy")
 		s.requireOnly(t, letters, "without the policy")
 
-		_, dead := c.declareAsRecommended(t, name, queueType)
+		dead := c.declared(t, "dead", "classic")
+		c.giveOwnPolicy(t, q, tableKeys(t, anyWorkQueue))
 		s.sendAndReject(t, q, "with the policy")
 		s.requireOnly(t, q)
 		s.requireOnly(t, letters)
@@ -97,9 +99,9 @@ func (c configured) bindQueue(t *testing.T, exchange string, q node, key string)
 }
 
 func (c configured) testAnotherVirtualHost(t *testing.T) {
-	adapt := strings.NewReplacer(`"vhost": "/"`, `"vhost": "shop"`, "set_policy", "set_policy -p shop", "/tmp", t.TempDir())
+	adapt := strings.NewReplacer(`"vhost": "/"`, `"vhost": "shop"`, "/tmp", t.TempDir())
 	c.server.shell(t, `rabbitmqctl add_vhost shop; rabbitmqctl set_permissions -p shop guest '.*' '.*' '.*'; `+adapt.Replace(recommended(t, "rabbitmq.md")))
-	c.awaitListed(t, "list_queues -p shop name policy", "orders\torders", "dead\t")
+	c.awaitListed(t, "list_queues -p shop name", "orders", "dead")
 
 	s := dialService(t, c.broker.urlAt("amqp", c.hostPort)+"/shop", amqpjms.ClientOptions{})
 	s.sendAndReject(t, node{destination: amqpjms.Queue.Named("orders")}, "kept")
@@ -148,7 +150,7 @@ func (c configured) testConsistentHash(t *testing.T) {
 // at-least-once or reject-publish takes over.
 func (c configured) testWaitingDeadLetters(t *testing.T) {
 	c.shortenIntervals(t)
-	q, dead := c.declareAsRecommended(t, "waiting", "quorum")
+	q, dead := c.declareWithPolicy(t, "waiting", "quorum")
 	c.giveOwnPolicy(t, q, tableKeys(t, quorumWorkQueue)+`, "max-length": 3`)
 	c.management.request(t, "DELETE", "/queues/dead", amqp.Null{})
 	s := c.service(t)
@@ -161,4 +163,19 @@ func (c configured) testWaitingDeadLetters(t *testing.T) {
 	c.awaitListed(t, "list_queues name policy messages", "waiting\tlater\t0")
 	require.NoError(t, c.management.declareQueue(patiently(t), "dead", "classic"))
 	s.requireOnly(t, dead)
+}
+
+// A policy's overflow loses to the argument of a classic queue. It wins on a quorum queue, which then keeps no dead letters.
+func (c configured) testOverflowOfPolicy(t *testing.T) {
+	c.server.shell(t, setPolicy("dropping", "^dropping", `"overflow": "drop-head", "max-length": 1`))
+	classic, _ := c.declareAsRecommended(t, "dropping-classic", "classic")
+	quorum, _ := c.declareAsRecommended(t, "dropping-quorum", "quorum")
+	c.management.request(t, "DELETE", "/queues/dead", amqp.Null{})
+	s := c.service(t)
+	s.sendTexts(t, classic, "1")
+	_, err := s.Send(patiently(t), classic.producer(), amqpjms.NewText("2"))
+	assert.ErrorIs(t, err, amqpjms.ErrNotSent)
+
+	s.sendTexts(t, quorum, "1", "2", "3")
+	c.awaitListed(t, "list_queues name messages", "dropping-quorum\t1")
 }
