@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"slices"
@@ -24,22 +25,27 @@ type record struct {
 	deadLetterIn string // the last transaction that has committed a dead letter of it, or ""
 
 	// Its time in the queue.
-	previous          *message    // the one before it in its group
-	holder            *receiver   // the one that has it now, or nil
-	returnedBy        *receiver   // the last one that gave it back, or nil
-	ahead             bool        // it went to a receiver that lacked an earlier one of its group
-	splitFor          []*receiver // those that had it in a commit which the scheduler then rejected
-	lostSplits        int         // how many of those came before the broker last closed a link that had it
-	missedCommits     int         // those that went ahead without it, as the broker had closed its link
-	missedDeadLetters int         // how many of the missed commits had its dead letter
-	charges           []charge
-	lastDelivery      *lastDelivery    // nil until then, or if no Client can tell
-	returnedDoomed    int              // how often it has returned after its handlers had failed for good
-	requeued          bool             // it was given up, but has returned
-	setAside          bool             // it was given up as undeliverable here
-	dropped           bool             // at the limit of deliveries
-	left              bool             // it is no longer in the queue
-	outcome           protocol.Outcome // the one with which it has left
+	previous           *message    // the one before it in its group
+	holder             *receiver   // the one that has it now, or nil
+	returnedBy         *receiver   // the last one that gave it back, or nil
+	aheadOf            []overtaken // earlier ones of its group, which the broker has let it pass
+	returnedByLoss     bool        // with a connection, or with a link that the broker has closed
+	returnedByRollback bool
+	partlyTaken        bool        // a job that could take no more has given it back, behind others that had returned
+	takenAtStop        bool        // likewise for a job whose first message of any group came while it stopped
+	splitFor           []*receiver // those that had it in a commit which the scheduler then rejected
+	lostSplits         int         // how many of those came before the broker last closed a link that had it
+	missedCommits      int         // those that went ahead without it, as the broker had closed its link
+	missedDeadLetters  int         // how many of the missed commits had its dead letter
+	charges            []charge
+	firstDeliveredAt   time.Duration
+	lastDelivery       *lastDelivery    // nil until then, or if no Client can tell
+	returnedDoomed     int              // how often it has returned after its handlers had failed for good
+	requeued           bool             // it was given up, but has returned
+	setAside           bool             // it was given up as undeliverable here
+	dropped            bool             // at the limit of deliveries
+	left               bool             // it is no longer in the queue
+	outcome            protocol.Outcome // the one with which it has left
 
 	// Its handlers.
 	runs, failed int
@@ -53,53 +59,86 @@ type record struct {
 
 // A lastDelivery is the last one that a default quorum queue allows.
 type lastDelivery struct {
-	job     *job
-	at      time.Duration
-	opened  time.Duration // when its connection was dialed
-	unheard bool          // the connection had already ended for the Client, which the broker had not noticed
+	job        *job
+	socket     *socket
+	at         time.Duration
+	carried    int  // the bytes that had arrived over the socket by then
+	undeclared bool // the safety queue did not exist yet
+	unheard    bool // the connection had already ended for the Client, which the broker had not noticed
 }
 
-func (m *message) noteFailure(err error, now time.Duration) {
+// An overtaken message is one that a job lacked when it got a later one of the group.
+type overtaken struct {
+	*message
+	at        *job
+	elsewhere bool // another receiver had it
+}
+
+func (m *message) noteFailure(j *job, err error, now time.Duration) {
 	m.failed++
 	isFinal := errors.Is(err, amqpjms.ErrPermanent) || m.to.attempts > 0 && m.failed >= m.to.attempts
 	if m.doomed || !isFinal {
 		return
 	}
 	m.doomed, m.doomedAt = true, now
-	if m.holder == nil { // it has returned while its handler ran, so judgeReturn has not counted that
+	if m.holder == nil || m.holder.job != j { // it has returned while its handler ran, so judgeReturn has not counted that
 		m.returnedDoomed++
 	}
 }
 
 // A queueRecord is what has happened to a queue at any time.
 type queueRecord struct {
-	wasShared    bool // it had several receivers at once
-	lostLink     bool // a receiver has ended with its connection, or the broker has closed it
-	rolledBack   bool // a transaction has given inputs back
-	partlyTaken  bool // a job that could take no more has given messages back, behind others that had returned
-	takenAtStop  bool // likewise for a job whose first message of any group came while it stopped
-	crowdedFor   map[*client]bool
-	blockedUntil time.Duration // by a fault
-	blockedAt    time.Duration // the last time at which it had been full for blockedAfter
+	wasShared    bool                      // it had several receivers at once
+	crowdedAt    map[*client]time.Duration // the last time at which it had had no room for a Client for crowdedAfter
+	blockedUntil time.Duration             // by a fault
+	blockedAt    time.Duration             // the last time at which it had been full for blockedAfter
 }
 
 // A jobRecord is what has been seen of a job.
 type jobRecord struct {
-	running       map[string]*message // by group
-	lastSucceeded map[*message]bool   // in the last run of its handler
-	busy          int                 // calls of its handler that have not returned
-	finished      int                 // runs of its handler, for each message of a batch
-	settled       int                 // messages that have left their queue by it
-	confirmed     bool                // the broker has said that it has nothing for it
-	withheld      []withheld          // when it last said so
-	unreported    map[result]int      // how often the broker has seen a result, less how often Settled has told of it
-	requeued      int                 // how often it has given up on a message that has returned
-	setAside      int                 // how many of those were undeliverable here
-	lastLink      *receiver
-	returned      bool
-	endedEarly    bool // with an error, or perhaps by its Limit
-	overran       bool // it has returned ErrGraceOverrun
-	fulfilled     bool // it has returned nil for its Limit
+	running        map[string]*message // by group
+	lastSucceeded  map[*message]bool   // in the last run of its handler
+	goesOnWithout  map[*message]bool   // those that its handler has handed back, until it gets them again
+	lost           map[*message]int    // how often it has held a message when its link was lost
+	unanswered     map[*message]int    // commits of a message whose answer has not reached it
+	deliveryCounts map[*message]int    // with which it last got each message
+	started        int                 // calls of its handler
+	busy           int                 // calls of its handler that have not returned
+	finished       int                 // runs of its handler, for each message of a batch
+	settled        int                 // messages that have left their queue by it
+	confirmed      bool                // the broker has said that it has nothing for it
+	withheld       []withheld          // when it last said so
+	unreported     map[result]int      // how often the broker has seen a result, less how often Settled has told of it
+	requeued       int                 // how often it has given up on a message that has returned
+	setAside       int                 // how many of those were undeliverable here
+	lastLink       *receiver
+	returned       bool
+	endedEarly     bool // with an error, or perhaps by its Limit
+	overran        bool // it has returned ErrGraceOverrun
+	fulfilled      bool // it has returned nil for its Limit
+}
+
+func newJobRecord() jobRecord {
+	return jobRecord{running: map[string]*message{}, lastSucceeded: map[*message]bool{}, goesOnWithout: map[*message]bool{},
+		lost: map[*message]int{}, unanswered: map[*message]int{}, deliveryCounts: map[*message]int{}, unreported: map[result]int{}}
+}
+
+// noteCommit notes that the inputs of a transaction wait for the answer to its commit. Call answered when that arrives.
+func (t *transaction) noteCommit() (answered func()) {
+	inputs := map[*message]*receiver{}
+	for _, r := range t.retired {
+		if e := r.unsettled[r.delivery]; e != nil {
+			inputs[e.message] = r.receiver
+			r.job.unanswered[e.message]++
+		}
+	}
+	return func() {
+		for m, r := range inputs {
+			if !t.socket.failed && !r.wasLost() {
+				r.job.unanswered[m]--
+			}
+		}
+	}
 }
 
 // withheld is a message that an earlier link of a job keeps from the present one.
@@ -112,14 +151,29 @@ type withheld struct {
 func (w *world) noteDelivery(r *receiver, e *entry) {
 	e.holder, r.mostHeld = r, max(r.mostHeld, len(r.unsettled))
 	if r.job != nil && w.copiesAtLimit() && e.returns == w.deliveryLimit-1 {
-		e.lastDelivery = &lastDelivery{r.job, w.now(), r.conn.socket.opened, r.conn.socket.failed}
+		s := r.conn.socket
+		e.lastDelivery = &lastDelivery{job: r.job, socket: s, at: w.now(), carried: s.up.arrived + s.down.arrived,
+			undeclared: e.to.safety != nil && e.to.safety.kind == missing, unheard: s.failed}
 	}
+	e.firstDeliveredAt = cmp.Or(e.firstDeliveredAt, w.now())
 	if e.group != "" && r.firstGroupAt == 0 {
 		r.firstGroupAt = math.MaxInt64
 		r.conn.socket.down.afterArrival(func() { r.firstGroupAt = w.now() })
 	}
-	for earlier := e.previous; earlier != nil && !e.ahead; earlier = earlier.previous {
-		e.ahead = !earlier.left && earlier.holder != r
+	for earlier := e.previous; earlier != nil; earlier = earlier.previous {
+		if !earlier.left && earlier.holder != r {
+			e.aheadOf = append(e.aheadOf, overtaken{earlier, r.job, earlier.holder != nil})
+		}
+	}
+	if r.job == nil {
+		return
+	}
+	r.job.deliveryCounts[e.message] = e.returns
+	if r.job.goesOnWithout[e.message] {
+		delete(r.job.goesOnWithout, e.message)
+		for _, other := range r.unsettled {
+			other.aheadOf = append(other.aheadOf, overtaken{message: e.message, at: r.job})
+		}
 	}
 }
 
@@ -134,10 +188,11 @@ func (w *world) noteReturn(r *receiver, e *entry) {
 	if j != nil && w.quirks.returnsBehind && len(q.ready) > 0 && q.ready[0].returnedBy != nil && q.ready[0].returnedBy != r {
 		capped := j.held > 0 || j.limit > 0 || j.grace > 0 || r.mostHeld+q.returnedByOthers(r) >= largestWindow
 		slow := w.network.timeFor(q.bytes) >= catchUpTime || j.client.disturbedUntil >= j.began
-		q.partlyTaken = q.partlyTaken || capped || slow
-		q.takenAtStop = q.takenAtStop || j.client.stopping && r.firstGroupAt >= j.client.stoppedAt
+		e.partlyTaken = e.partlyTaken || capped || slow
+		e.takenAtStop = e.takenAtStop || j.client.stopping && r.firstGroupAt >= j.client.stoppedAt
 	}
 	e.holder, e.returnedBy = nil, r
+	e.returnedByLoss = e.returnedByLoss || r.wasLost()
 }
 
 // cannotCommit reports whether the broker refuses every commit of an input's outputs.

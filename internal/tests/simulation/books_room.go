@@ -19,7 +19,7 @@ func (w *world) noteCrowding(q *queue) {
 	for _, c := range w.clients {
 		crowded := w.lasted(q, c, q.isCrowded(c))
 		if crowded >= crowdedAfter {
-			q.crowdedFor[c] = true
+			q.crowdedAt[c] = w.now()
 		}
 	}
 }
@@ -70,11 +70,11 @@ func (t *transaction) firstUnitIn(q *queue) (bytes int) {
 	return bytes
 }
 
-// wasCrowded reports whether the destination of a message has had no room for a Client.
-func (w *world) wasCrowded(m *message, c *client) bool {
+// wasCrowded reports whether the destination of a message has had no room for a Client since a time.
+func (w *world) wasCrowded(m *message, c *client, since time.Duration) bool {
 	q := w.queues[m.to.name]
 	w.noteCrowding(q)
-	return w.allows(othersTakeRoom, q.crowdedFor[c])
+	return q.crowdedAt[c] > since
 }
 
 // wasBlocked reports whether the destination of a message has long been full during a call.

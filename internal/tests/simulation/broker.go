@@ -14,9 +14,6 @@ import (
 // brokerPatience is how long the broker keeps a connection from which it hears nothing.
 const brokerPatience = time.Minute
 
-// closedCleanly is the reason for the end of a connection that was not lost.
-const closedCleanly = "it is closed"
-
 // A connection is the broker's end of a socket. It is the protocol.Handler of its frames.
 type connection struct {
 	*world
@@ -79,7 +76,7 @@ func (c *connection) receive(f protocol.Frame) {
 		c.fail(workEnds, nil, "%s is dropped: %v", c.socket.name, err)
 	}
 	if err != nil {
-		c.end(closedCleanly)
+		c.end("it is closed")
 	}
 	c.serve()
 }
@@ -91,7 +88,6 @@ func (c *connection) end(why string) {
 	}
 	c.event("", "the broker lets go of %s, as %s", c.socket.name, why)
 	delete(c.connections, c)
-	c.socket.client.hadLoss = c.socket.client.hadLoss || why != closedCleanly && !c.socket.manages
 	c.socket.up.sever()
 	c.socket.down.close()
 	for _, t := range c.transactions {
@@ -194,7 +190,7 @@ func (c *connection) Detach(l *protocol.Link, _ bool) {
 	switch {
 	case c.socket.manages:
 	case c.closed[l]: // only now has the Client surely heard of that
-		c.socket.client.disturb(0)
+		c.socket.disturb(0)
 	case l.Receiver:
 		c.receivers[l].leave()
 	case !l.Coordinator && l.Address == "":

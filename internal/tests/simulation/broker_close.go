@@ -25,7 +25,7 @@ func (c *connection) closeLink(receiver bool) {
 	c.closed[l] = true
 	l.Detach(true, protocol.Failure("amqp:link:detach-forced", nil))
 	if r := c.receivers[l]; r != nil {
-		r.takenBack, c.socket.client.hadLoss = maps.Clone(r.unsettled), true
+		r.takenBack = maps.Clone(r.unsettled)
 		for _, e := range r.unsettled {
 			e.lostSplits = len(e.splitFor)
 		}

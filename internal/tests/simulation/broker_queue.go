@@ -49,7 +49,7 @@ type entry struct {
 func (w *world) addQueue(plan *queuePlan) {
 	q := &queue{world: w, queuePlan: plan, entries: map[*entry]bool{}, uncommitted: map[*client]int{},
 		owners: map[string]*receiver{}, lastOf: map[string]*message{}, crowdedSince: map[*client]time.Duration{}}
-	w.queues[plan.name], q.crowdedFor = q, map[*client]bool{}
+	w.queues[plan.name], q.crowdedAt = q, map[*client]time.Duration{}
 	for _, m := range plan.backlog {
 		stamp, err := m.producer().Stamp(time.Now(), amqpjms.NewID())
 		encoded, encodeErr := amqpjms.Editor{}.Append(nil, stamp, m.build())

@@ -154,7 +154,11 @@ func (r *receiver) leave() {
 	maps.DeleteFunc(q.owners, func(_ string, owner *receiver) bool { return owner == r })
 	if r.job != nil {
 		r.event("", "%s has left %s, with %d messages unsettled", r.job.name, r.conn.socket.name, len(r.unsettled))
-		q.lostLink = q.lostLink || r.wasLost()
+	}
+	if r.job != nil && r.wasLost() {
+		for _, e := range r.unsettled {
+			r.job.lost[e.message]++
+		}
 	}
 	counts := !r.quirks.countsSomeLosses || r.chance.oneIn(2) && r.wasLost()
 	if r.quirks.countsOnlyLosses {

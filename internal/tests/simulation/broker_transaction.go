@@ -3,6 +3,7 @@ package simulation
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
 )
@@ -40,8 +41,12 @@ func (c *connection) control(l *protocol.Link, transfer protocol.Transfer) {
 	case control.Fail:
 		t.rollBack()
 	default:
+		answered := t.noteCommit()
 		answer = t.commit()
-		c.after(c.storeTime, func() { l.Settle(transfer.Delivery, answer.Encode()) })
+		c.after(c.storeTime, func() {
+			l.Settle(transfer.Delivery, answer.Encode())
+			c.socket.down.afterArrival(func() { c.after(time.Nanosecond, answered) }) // a fault at that instant can hide the answer
+		})
 		return
 	}
 	l.Settle(transfer.Delivery, answer.Encode())
@@ -113,8 +118,8 @@ func (t *transaction) end(how string) {
 // giveBack returns the inputs to their queue. After the end of a connection, their links do that.
 func (t *transaction) giveBack() {
 	for _, r := range t.retired {
-		if t.isOpen() {
-			r.queue.rolledBack = true
+		if e := r.unsettled[r.delivery]; e != nil && t.isOpen() {
+			e.returnedByRollback = true
 			r.conclude(r.delivery, protocol.State{Outcome: protocol.Modified, Failed: true}, false)
 		}
 	}

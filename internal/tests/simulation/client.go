@@ -22,8 +22,7 @@ type client struct {
 	faults           []*fault // that are still to come
 	unreachableUntil time.Duration
 	stoppedAt        time.Duration
-	disturbedUntil   time.Duration
-	hadLoss          bool // of a connection without a close, or of a receiver that the broker has closed
+	disturbedUntil   time.Duration // by a fault of any connection; calls that overlap it may fail
 
 	jobs                   map[string]*job // by name
 	callsLeft              int
@@ -50,9 +49,6 @@ func (w *world) newClient(plan *clientPlan) *client {
 	})
 	return c
 }
-
-// disturb notes a fault that lasts for a time. Calls that overlap it may fail.
-func (c *client) disturb(d time.Duration) { c.disturbedUntil = max(c.disturbedUntil, c.now()+d) }
 
 // live connects, works until life ends, and stops.
 func (c *client) live(life context.Context) {

@@ -26,14 +26,11 @@ type job struct {
 }
 
 // consumeAgainAndAgain runs a job with ctx, and another whenever its queue has messages, until life ends.
-// If replicas may be passing refused inputs back and forth, the program does as the manual advises, and starts a
-// consumer that does not end.
+// If replicas may be passing refused inputs back and forth, the program starts a consumer that does not end.
 func (c *client) consumeAgainAndAgain(life, ctx context.Context, plan consumerPlan) {
-	const manyJobs = 12
 	jobs := 0
 	for wait, again := time.Second, true; again; wait = min(2*wait, 10*time.Second) {
-		j := &job{consumerPlan: plan, client: c, began: c.now()}
-		j.unreported = map[result]int{}
+		j := &job{consumerPlan: plan, client: c, began: c.now(), jobRecord: newJobRecord()}
 		c.locked(func() {
 			j.name = fmt.Sprintf("%s's job %d", c.name, len(c.jobs)+1)
 			c.jobs[j.name] = j
@@ -50,8 +47,7 @@ func (c *client) consumeAgainAndAgain(life, ctx context.Context, plan consumerPl
 		plan.limit *= 2 // or a long backlog would take too many jobs
 		jobs++
 		c.locked(func() {
-			q := c.queues[plan.from.name]
-			if c.allows(eachJobCountsAnew, jobs >= manyJobs && plan.untilEmpty && q.wasShared && q.hasInputThatCannotCommit()) {
+			if c.mayNeverEnd(plan, jobs) {
 				plan.untilEmpty, plan.limit = false, 0
 			}
 		})
@@ -133,7 +129,7 @@ func (j *job) work(ctx context.Context, tx *amqpjms.Tx, m *message, v amqpjms.Vi
 		overwrite(built)
 	}
 	if err != nil && !handsBack(err) {
-		c.locked(func() { m.noteFailure(err, c.now()) })
+		c.locked(func() { m.noteFailure(j, err, c.now()) })
 	}
 	return err
 }

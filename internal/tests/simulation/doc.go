@@ -20,7 +20,7 @@
 //	broker*.go    queues, transactions and limits, on the frames of internal/amqptest/protocol
 //	books*.go     what has happened to each message, queue and call of Consume
 //	judge*.go     the six rules, which judge.go lists
-//	exceptions.go what the judge allows because it is a documented limit
+//	exceptions.go what the judge allows because it is a documented limit, with the words that state it
 //	trace.go      the events that a failure prints
 //
 // Each message has a label, such as "m7", or "m7.1" for an output of its handler. The broker notes in the

@@ -1,62 +1,70 @@
 package simulation
 
-// An exception allows what a rule would otherwise forbid. Its value cites the place that documents the limit: a
-// heading in the manual, or the comment on a type. A test checks that each place exists. The words in brackets tell
-// apart the exceptions that cite one place.
+// An exception allows what a rule would otherwise forbid. Its value names a file, and quotes the words there that state
+// the limit. That file is a page of the manual, or has the comment on a rare case that loses nothing.
+//
+// TestExceptionsAreDocumented finds each quote. TestExceptionsAreNarrow needs a case that each exception allows, and one
+// just outside it.
 type exception string
 
 const (
 	// Rule 1.
-	emptyAfterLongWait      exception = "docs/troubleshooting.md#a-job-ends-too-early-or-too-late (empty after long wait)"
-	limitCountsWhatIsKnown  exception = "docs/troubleshooting.md#a-job-ends-too-early-or-too-late (limit counts what is known)"
-	routerHasNoTransactions exception = "docs/brokers/others.md#a-router-can-ignore-transactions (router has no transactions)"
-	scheduleSplitsCommit    exception = "docs/brokers/classic.md#with-the-scheduler (schedule splits commit)"
-	outcomeCanBeLost        exception = "docs/troubleshooting.md#a-message-is-handled-twice (outcome can be lost)"
-	commitMayBeUnknown      exception = "client_consume.go#ConsumeOptions (commit may be unknown)"
-	returnFreesHandler      exception = "client_consume.go#ConsumeOptions (return frees handler)"
+	emptyAfterLongWait      exception = "docs/troubleshooting.md: The broker is withholding them, and a later run gets them"
+	limitCountsFewer        exception = "docs/troubleshooting.md: After a dropped connection, a job can handle fewer distinct messages"
+	limitCountsMore         exception = "docs/troubleshooting.md: and `ConsumeTx` can move more"
+	routerHasNoTransactions exception = "docs/brokers/others.md: A router can forward a transaction's messages without waiting for the commit"
+	scheduleSplitsCommit    exception = "docs/brokers/classic.md: the commit fails, but its other messages still arrive"
+	outcomeCanBeLost        exception = "client_consume.go: A written outcome can still be lost"
+	commitMayBeUnknown      exception = "client_consume.go: Settled is not called if a message's commit has an unknown outcome"
+	returnFreesHandler      exception = "client_consume.go: The Client delays that return and frees the handler meanwhile"
+	overrunLeavesCalls      exception = "client_consume.go: All calls have returned when Consume returns, unless Grace was overrun"
 
 	// Rule 2.
-	handlerSendsAgain      exception = "docs/services.md#a-handler-can-run-twice (handler sends again)"
-	scheduleRepeatsOutputs exception = "docs/brokers/classic.md#with-the-scheduler (schedule repeats outputs)"
-	commitMissesInputs     exception = "docs/troubleshooting.md#a-transaction-fails (commit misses inputs)"
+	handlerSendsAgain      exception = "docs/services.md: the order comes again, and a second invoice goes out"
+	scheduleRepeatsOutputs exception = "docs/brokers/classic.md: its other messages still arrive, perhaps twice"
+	commitMissesInputs     exception = "docs/troubleshooting.md: An administrator closed the consumer's link during a commit"
 
 	// Rule 3.
-	handingBackCounts        exception = "docs/troubleshooting.md#the-delivery-limit (handing back counts)"
-	lossCounts               exception = "docs/troubleshooting.md#the-delivery-limit (loss counts)"
-	stopCounts               exception = "docs/troubleshooting.md#the-delivery-limit (stop counts)"
-	returnCounts             exception = "docs/troubleshooting.md#the-delivery-limit (return counts)"
-	refusalCounts            exception = "docs/troubleshooting.md#the-delivery-limit (refusal counts)"
-	transactionNeedsSessions exception = "docs/troubleshooting.md#a-transaction-fails (transaction needs sessions)"
-	repliesNeedSession       exception = "client_request.go#replyQueue (replies need session)"
-	scheduleIsGivenUp        exception = "client_tx.go#Tx (schedule is given up)"
-	othersTakeRoom           exception = "docs/troubleshooting.md#a-transaction-fails (others take room)"
-	fullQueueFailsTransact   exception = "docs/troubleshooting.md#a-transaction-fails (full queue fails transact)"
-	attachTimesOut           exception = "docs/troubleshooting.md#a-send-fails-or-hangs (attach times out)"
+	handingBackCounts        exception = "docs/troubleshooting.md: A handler returns `ErrRedeliver`, which counts for every message of a batch"
+	lossCounts               exception = "docs/troubleshooting.md: The connection or the consumer's link drops"
+	stopCounts               exception = "docs/troubleshooting.md: The consumer stops, whether gracefully"
+	returnCounts             exception = "docs/troubleshooting.md: at its `Limit` or after an error"
+	refusalCounts            exception = "docs/troubleshooting.md: In `ConsumeTx`, the broker refuses a commit"
+	transactionNeedsSessions exception = "docs/limits.md: A transaction needs a session for each of its destinations, and one more for itself"
+	repliesNeedSession       exception = "client_request.go: it fails to open if other links keep all sessions"
+	scheduleIsGivenUp        exception = "client_tx.go: If the broker refuses the schedule, the commit fails, and ConsumeTx gives up on the consumed message"
+	othersTakeRoom           exception = "docs/troubleshooting.md: Other processes' open transactions filled the destination until `Attempts` ran out"
+	fullQueueFailsTransact   exception = "docs/troubleshooting.md: The Client ends a transaction if a destination accepts nothing for 5 s"
+	transactionFillsQueue    exception = "docs/troubleshooting.md: Uncommitted messages can fill a small queue"
+	attachTimesOut           exception = "client_conn.go: the peer did not answer the attach"
 
 	// Rule 4.
-	brokerHasNoGroups     exception = "docs/groups.md#keeping-a-group-in-order (broker has no groups)"
-	groupGoesOn           exception = "docs/troubleshooting.md#the-order-is-wrong (group goes on)"
-	lossReorders          exception = "docs/troubleshooting.md#the-order-is-wrong (loss reorders)"
-	tooManyReturned       exception = "docs/troubleshooting.md#the-order-is-wrong (too many returned)"
-	firstArrivesAtStop    exception = "docs/troubleshooting.md#the-order-is-wrong (first arrives at stop)"
-	outputsFollowDelivery exception = "docs/troubleshooting.md#the-order-is-wrong (outputs follow delivery)"
+	brokerHasNoGroups     exception = "docs/groups.md: The broker must also keep each group with one consumer"
+	groupGoesOn           exception = "docs/troubleshooting.md: The group goes on without that message"
+	lossReorders          exception = "docs/troubleshooting.md: The broker can redeliver messages behind later ones of their group"
+	sortReorders          exception = "workers_credit.go: The sort can itself reorder a group that arrived in order"
+	tooManyReturned       exception = "docs/troubleshooting.md: can put returned messages behind any that were returned earlier"
+	firstArrivesAtStop    exception = "docs/troubleshooting.md: if a consumer's first grouped message arrives while it stops"
+	outputsFollowDelivery exception = "docs/troubleshooting.md: After a rollback, the broker can redeliver in another order"
 
 	// Rule 5.
-	closedSenderKeepsSession exception = "client_sender.go#senderCache (closed sender keeps session)"
-	eachJobCountsAnew        exception = "docs/troubleshooting.md#a-transaction-fails (each job counts anew)"
-	fullQueueBlocksSend      exception = "docs/troubleshooting.md#the-broker-is-full (full queue blocks send)"
-	emptyNeedsAnswer         exception = "docs/troubleshooting.md#a-job-ends-too-early-or-too-late (empty needs answer)"
+	closedSenderKeepsSession exception = "client_sender.go: the sender stays in the cache, and the broker still lists its session"
+	eachJobCountsAnew        exception = "docs/services.md: a reconnect or restart resets the attempts"
+	fullQueueBlocksSend      exception = "docs/troubleshooting.md: A full broker makes senders wait"
+	emptyNeedsAnswer         exception = "docs/troubleshooting.md: The broker was silent for 15 s, so run the job again"
+	setAsideFailsJob         exception = "docs/troubleshooting.md: On Broker-J, a rejected message may have stayed in the queue"
 
 	// Rule 6.
-	lastCopyFails   exception = "docs/troubleshooting.md#the-delivery-limit (last copy fails)"
-	copyIsSentAgain exception = "client_deadletter.go#deadLetter (copy is sent again)"
+	lastCopyFails     exception = "docs/troubleshooting.md: It can fail during a memory or disk alarm, on a slow or dropped connection, or without permission"
+	lastCopyIsUnheard exception = "docs/troubleshooting.md: a process whose death the broker has not noticed yet"
+	copyIsSentAgain   exception = "client_deadletter.go: It sends again if that copy has failed, or if the broker has answered a later message"
 )
 
 // allows returns applies, and notes an exception that applies.
 func (w *world) allows(e exception, applies bool) bool {
 	if applies && !w.allowed[e] {
 		w.allowed[e] = true
-		w.event("", "the limit in %s allows this", e)
+		w.event("", "this is allowed by %s", e)
 	}
 	return applies
 }

@@ -1,36 +1,64 @@
 package simulation
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
+// exceptionNames returns the name of each constant in exceptions.go.
+func exceptionNames(t *testing.T) map[exception]string {
+	source, names := read(t, "exceptions.go"), map[exception]string{}
+	for _, c := range regexp.MustCompile(`(\w+) exception = "([^"]+)"`).FindAllStringSubmatch(source, -1) {
+		names[exception(c[2])] = c[1]
+	}
+	require.NotEmpty(t, names)
+	require.Len(t, names, strings.Count(source, "exception ="), "each exception needs its own quote")
+	return names
+}
+
 func TestExceptionsAreDocumented(t *testing.T) {
-	source := read(t, "exceptions.go")
-	cited := regexp.MustCompile(`(\w+) exception = "([^"#]+)#([^" ]+) ([^"]+)"`).FindAllStringSubmatch(source, -1)
-	require.NotEmpty(t, cited)
-	require.Len(t, cited, strings.Count(source, "exception ="))
-	seen := map[string]bool{}
-	for _, c := range cited {
-		constant, path, name, words := c[1], c[2], c[3], c[4]
-		assert.False(t, seen[words], "two exceptions have the words %s", words)
-		seen[words] = true
-		t.Run(constant, func(t *testing.T) {
-			text, err := os.ReadFile(filepath.Join("../../..", path))
-			require.NoError(t, err)
-			place := `(?mi)^#+ ` + strings.ReplaceAll(name, "-", "[- ]") + `\r?$` // a heading
-			if filepath.Ext(path) == ".go" {
-				place = `(?m)^//.*\ntype ` + name + ` ` // a type with a comment
+	for e, name := range exceptionNames(t) {
+		path, quote, _ := strings.Cut(string(e), ": ")
+		text := strings.ReplaceAll(read(t, filepath.Join("../../..", path)), " // ", " ")
+		assert.GreaterOrEqual(t, len(strings.Fields(quote)), 5, "the quote of %s is too short to state a limit", name)
+		assert.True(t, strings.Contains(text, quote), "%s does not say %q; quote its new words in %s, or remove that exception", path, quote, name)
+	}
+}
+
+func TestExceptionsAreNarrow(t *testing.T) {
+	all, names := slices.Concat(verdictCases(), onceCases(), healthyCases(), orderCases(), endCases(), copyCases()), exceptionNames(t)
+	untested := maps.Clone(names)
+	for _, c := range all {
+		delete(untested, c.exception)
+		judge := func(t *testing.T, change func(*books)) (b *books) {
+			synctest.Test(t, func(*testing.T) {
+				b = newBooks(c.quirks)
+				c.inside(b)
+				change(b)
+				c.judge(b)
+			})
+			return b
+		}
+		t.Run(names[c.exception], func(t *testing.T) {
+			b := judge(t, func(*books) {})
+			require.Empty(t, b.findings)
+			require.Equal(t, map[exception]bool{c.exception: true}, b.allowed)
+			require.NotEmpty(t, c.outside)
+			for name, change := range c.outside {
+				t.Run("but not if "+name, func(t *testing.T) { require.NotEmpty(t, judge(t, change).findings) })
 			}
-			assert.Len(t, regexp.MustCompile(place).FindAllString(string(text), -1), 1, "places named %q in %s", name, path)
 		})
 	}
+	assert.Empty(t, untested, "these exceptions need a case")
 }
 
 // read returns the text of the files that match a pattern, as one line.

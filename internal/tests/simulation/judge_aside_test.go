@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
 	"github.com/stretchr/testify/require"
 )
 
@@ -40,32 +39,4 @@ func TestJudgeLetsASendWaitForAQueueOfSetAsideMessages(t *testing.T) {
 	require.Empty(t, report)
 	require.False(t, allowed[fullQueueBlocksSend])
 	require.True(t, sent.hasArrived())
-}
-
-func TestJudgeExcusesOnlyACallThatCannotGetRoom(t *testing.T) {
-	for name, row := range map[string]struct {
-		change  func(*call, *queue)
-		excused int
-	}{
-		"it waits for good":         {func(*call, *queue) {}, 1},
-		"the queue has room":        {func(_ *call, q *queue) { q.bytes-- }, 0},
-		"the queue has no limit":    {func(_ *call, q *queue) { q.limit = 0 }, 0},
-		"a consumer will make room": {func(_ *call, q *queue) { q.entries[&entry{message: &message{}}] = true }, 0},
-		"it has no link":            {func(_ *call, q *queue) { q.senders[0].conn.socket.client = &client{} }, 0},
-		"it has a deadline":         {func(k *call, _ *queue) { k.deadline = time.Second }, 0},
-		"it is a transaction":       {func(k *call, _ *queue) { k.method = transact }, 0},
-		"it had room for 5 s":       {func(_ *call, q *queue) { q.filledAt = 5 * time.Second }, 0},
-	} {
-		t.Run(name, func(t *testing.T) {
-			plan, kept := &queuePlan{name: "in", limit: 10}, &message{}
-			kept.setAside = true
-			q := &queue{queuePlan: plan, bytes: plan.limit, entries: map[*entry]bool{{message: kept}: true}}
-			c := &client{world: &world{queues: map[string]*queue{plan.name: q}, allowed: map[exception]bool{}}}
-			q.addSender(&connection{socket: &socket{client: c}}, &protocol.Link{})
-			k := &call{method: send, messages: []*message{{to: plan}}, client: c}
-			c.openCalls = map[*call]bool{k: true}
-			row.change(k, q)
-			require.Equal(t, row.excused, c.callsWithoutRoom())
-		})
-	}
 }

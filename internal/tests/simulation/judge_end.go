@@ -50,15 +50,29 @@ func (w *world) judgeJob(j *job, err error) (again bool) {
 	case err == nil && ends:
 		w.judgeDone(j)
 	case c.stopping:
-	case j.untilEmpty && j.setAside > 0 && err != nil && strings.Contains(err.Error(), "set ConsumeOptions.DeadLetter"):
+	case err != nil && w.allows(setAsideFailsJob, j.untilEmpty && j.setAside > 0 && strings.Contains(err.Error(), "set ConsumeOptions.DeadLetter")):
 	case j.from.transacted && !w.quirks.keepsTransactions() && errors.Is(err, amqpjms.ErrUnsupported):
 		return false
-	case err != nil && w.allows(emptyNeedsAnswer, j.untilEmpty && strings.Contains(err.Error(), "did not say") && (c.disturbedUntil >= j.began || w.isSlow())):
+	case err != nil && w.allows(emptyNeedsAnswer, j.untilEmpty && strings.Contains(err.Error(), "did not say") && w.mayHaveBeenSilent(j)):
 	default:
 		w.fail(workEnds, nil, "%s has ended early, with %v", j.name, err)
 		return false
 	}
 	return !c.stopping
+}
+
+// mayHaveBeenSilent reports whether a fault or the network can have kept an answer from a job that returns now. The job waits
+// attachLimit for that answer, and as long again for its link to close.
+func (w *world) mayHaveBeenSilent(j *job) bool {
+	return w.now()-j.began >= attachLimit && (j.client.disturbedUntil >= max(j.began, w.now()-2*attachLimit) || w.isSlow())
+}
+
+// mayNeverEnd reports whether replicas may be passing an input back and forth whose commit the broker refuses. Each of their
+// jobs then ends before it has used up the attempts. jobs is how many a program has run.
+func (w *world) mayNeverEnd(p consumerPlan, jobs int) bool {
+	const manyJobs = 12
+	q := w.queues[p.from.name]
+	return w.allows(eachJobCountsAnew, jobs >= manyJobs && p.untilEmpty && q.wasShared && q.hasInputThatCannotCommit())
 }
 
 // isSlow reports whether the messages of the scenario can keep an answer waiting for attachLimit.

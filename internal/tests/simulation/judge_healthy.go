@@ -11,11 +11,12 @@ import (
 
 // judgeGivenUp checks that a message was rejected or became a dead letter by a fault of its own.
 func (w *world) judgeGivenUp(j *job, m *message) {
-	hasCause := func(o *message) bool { return o.isUnwanted() || w.wasCrowded(o, j.client) }
+	wasCrowded := func(o *message) bool { return w.wasCrowded(o, j.client, m.firstDeliveredAt) }
 	switch {
 	case m.doomed:
 	case w.allows(scheduleIsGivenUp, hasSchedule(m.outputs) && (len(m.splitFor) > 0 || m.missedCommits > m.missedDeadLetters)):
-	case m.to.attempts > 0 && slices.ContainsFunc(m.outputs, hasCause):
+	case m.to.attempts > 0 && slices.ContainsFunc(m.outputs, (*message).isUnwanted):
+	case w.allows(othersTakeRoom, m.to.attempts > 0 && slices.ContainsFunc(m.outputs, wasCrowded)):
 	default:
 		w.fail(healthyIsKept, m, "%s is given up after %d failures of its handler, and the broker has refused none of its outputs", m.label, m.failed)
 	}
@@ -30,9 +31,8 @@ const attachLimit = 15 * time.Second
 // judgeFailedCall checks that a call had a reason to fail.
 func (w *world) judgeFailedCall(k *call) {
 	c := k.client
-	hasCause := func(m *message) bool {
-		return m.isUnwanted() || m.scheduled || m.bounced || m.to.kind == direct || w.wasCrowded(m, c)
-	}
+	hasCause := func(m *message) bool { return m.isUnwanted() || m.scheduled || m.bounced || m.to.kind == direct }
+	lackedRoom := func(m *message) bool { return w.wasBlocked(m, k) || w.wasCrowded(m, c, k.began) }
 	bytes, unseen := map[*queuePlan]int{}, true // by destination
 	for _, m := range k.messages {
 		bytes[m.to], unseen = bytes[m.to]+m.size+overhead, unseen && !m.seen
@@ -41,12 +41,12 @@ func (w *world) judgeFailedCall(k *call) {
 	switch {
 	case k.expired, c.stopping, c.disturbedUntil >= k.began, c.socket.far.awaitsDetach():
 	case slices.ContainsFunc(k.messages, hasCause):
-	case k.method == transact && (overfills || !w.quirks.keepsTransactions()):
-	case w.allows(fullQueueFailsTransact, k.method == transact && slices.ContainsFunc(k.messages, func(m *message) bool { return w.wasBlocked(m, k) })):
+	case k.method == transact && !w.quirks.keepsTransactions():
+	case w.allows(transactionFillsQueue, k.method == transact && w.quirks.countsUncommitted && overfills):
+	case w.allows(fullQueueFailsTransact, k.method == transact && slices.ContainsFunc(k.messages, lackedRoom)):
 	case w.allows(transactionNeedsSessions, k.method == transact && errors.Is(k.err, amqpjms.ErrUnsupported) && len(bytes)+1 > c.sessionsForSending()):
 	case w.allows(repliesNeedSession, unseen && k.lacksReplySession()):
-	case w.allows(attachTimesOut, unseen && w.now()-k.began >= attachLimit):
-	case w.allows(attachTimesOut, unseen && w.now() > k.began && w.isSlow() && strings.Contains(k.err.Error(), "did not answer")): // in a wait that an earlier call began
+	case w.allows(attachTimesOut, unseen && w.now() > k.began && w.isSlow() && strings.Contains(k.err.Error(), "did not answer")): // an earlier call may have begun the wait
 	default:
 		w.fail(healthyIsKept, k.messages[0], "%s fails without a fault: %v", k.method, k.err)
 	}

@@ -16,9 +16,9 @@ func (w *world) judgeArrival(q *queue, m *message) {
 	case m.arrivals == 1:
 	case in == nil:
 		w.fail(exactlyOnce, m, "%s has arrived twice", m.label)
-	case w.allows(handlerSendsAgain, !in.to.transacted):
+	case w.allows(handlerSendsAgain, !in.to.transacted && m.arrivals <= in.runs):
 	case w.allows(commitMissesInputs, m.arrivals <= 1+in.missedCommits):
-	case w.allows(routerHasNoTransactions, w.quirks.ignoresTransactionalState):
+	case w.allows(routerHasNoTransactions, w.quirks.ignoresTransactionalState && m.arrivals <= in.runs):
 	case w.allows(scheduleRepeatsOutputs, hasSchedule(in.outputs) && len(in.splitFor) > 0 && !in.isSplitTwice()):
 	default:
 		w.fail(exactlyOnce, m, "the output %s has arrived twice", m.label)
@@ -49,7 +49,7 @@ func (w *world) judgeOutcome(j *job, m *message, o protocol.Outcome) {
 	case givenUp:
 		w.judgeGivenUp(j, m)
 	case m.to.transacted:
-		w.judgeOrder(m)
+		w.judgeOrder(j, m)
 	}
 }
 
@@ -77,7 +77,12 @@ func (w *world) judgeReturn(j *job, m *message, s protocol.State) {
 func (w *world) judgeOutputs(m *message) {
 	handled := m.outcome == protocol.Accepted && m.deadLetters == 0
 	i := slices.IndexFunc(m.outputs, func(o *message) bool { return o.hasArrived() != handled })
-	if i >= 0 && !w.allows(commitMissesInputs, !handled && m.missedCommits > 0) && !w.splitsTransaction(m.outputs) {
+	switch {
+	case i < 0:
+	case w.allows(commitMissesInputs, !handled && m.missedCommits > m.missedDeadLetters):
+	case w.allows(routerHasNoTransactions, !handled && w.quirks.ignoresTransactionalState):
+	case w.allows(scheduleSplitsCommit, !handled && hasSchedule(m.outputs) && len(m.splitFor) > 0):
+	default:
 		w.fail(exactlyOnce, m, "%s has left as %v with %d dead letters, but its output %s has arrived %d times", m.label, m.outcome, m.deadLetters, m.outputs[i].label, m.outputs[i].arrivals)
 	}
 }

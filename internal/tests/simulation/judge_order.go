@@ -1,16 +1,16 @@
 package simulation
 
+import "slices"
+
 // judgeStart checks that a job runs no two handlers for a group at once.
 func (w *world) judgeStart(j *job, batch []*message) {
-	if j.running == nil {
-		j.running, j.lastSucceeded = map[string]*message{}, map[*message]bool{}
-	}
 	for _, m := range batch {
 		if other := j.running[m.group]; other != nil && m.group != "" {
 			w.fail(groupsInOrder, m, "%s starts %s while %s of its group runs", j.name, m.label, other.label)
 		}
 	}
 	j.busy++
+	j.started++
 	for _, m := range batch {
 		j.running[m.group] = m
 		m.runs++
@@ -30,30 +30,35 @@ func (w *world) judgeFinish(j *job, batch []*message, err error) {
 		j.finished++
 		j.lastSucceeded[m] = err == nil
 		if err == nil && !m.succeeded && !m.to.transacted {
-			w.judgeOrder(m)
+			w.judgeOrder(j, m)
 		}
 		if handsBack(err) {
 			m.handedBack++
+			j.goesOnWithout[m] = true
 		}
 		m.succeeded = m.succeeded || err == nil
 	}
 }
 
 // judgeOrder checks that the earlier messages of a group have taken effect, or are given up.
-func (w *world) judgeOrder(m *message) {
-	q := w.queues[m.to.name]
+func (w *world) judgeOrder(j *job, m *message) {
 	for e := m.previous; e != nil; e = e.previous {
+		if e.left || e.requeued || !m.to.transacted && (e.succeeded || e.doomed) {
+			continue
+		}
+		ahead := slices.ContainsFunc(m.aheadOf, func(o overtaken) bool { return o.message == e && o.at == j })
+		wereApart := slices.ContainsFunc(m.aheadOf, func(o overtaken) bool { return o.message == e && o.elsewhere })
 		switch {
-		case e.left, e.requeued, !m.to.transacted && (e.succeeded || e.doomed):
-		case w.allows(groupGoesOn, e.handedBack > 0):
-		case w.allows(brokerHasNoGroups, m.ahead && !w.quirks.assignsGroups && q.wasShared):
-		case w.allows(lossReorders, w.quirks.returnsBehind && q.lostLink):
-		case w.allows(tooManyReturned, m.ahead && q.partlyTaken):
-		case w.allows(firstArrivesAtStop, m.ahead && q.takenAtStop):
-		case w.allows(outputsFollowDelivery, m.ahead && q.rolledBack):
+		case w.allows(groupGoesOn, j.goesOnWithout[e] || ahead && e.handedBack > 0):
+		case w.allows(brokerHasNoGroups, ahead && wereApart && !w.quirks.assignsGroups):
+		case w.allows(lossReorders, ahead && w.quirks.returnsBehind && (e.returnedByLoss || m.returnedByLoss)):
+		case w.allows(sortReorders, w.quirks.returnsBehind && len(j.lost) > 0 && j.deliveryCounts[m] > j.deliveryCounts[e]):
+		case w.allows(tooManyReturned, ahead && e.partlyTaken):
+		case w.allows(firstArrivesAtStop, ahead && e.takenAtStop):
+		case w.allows(outputsFollowDelivery, ahead && e.returnedByRollback):
 		default:
 			w.trace.alsoAbout = e
-			w.fail(groupsInOrder, m, "%s has overtaken %s of group %s (the broker has delivered it ahead: %t)", m.label, e.label, m.group, m.ahead)
+			w.fail(groupsInOrder, m, "%s has overtaken %s of group %s (the broker has delivered it ahead: %t)", m.label, e.label, m.group, ahead)
 			return
 		}
 	}

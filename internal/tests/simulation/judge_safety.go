@@ -61,11 +61,10 @@ func (w *world) judgeLetter(q *queue, e *entry) {
 		if !w.allows(commitMissesInputs, m.deadLetters <= 1+m.missedDeadLetters) && !w.allows(routerHasNoTransactions, w.quirks.ignoresTransactionalState) {
 			w.fail(exactlyOnce, m, "%s is a dead letter for the second time", m.label)
 		}
-	case !isSafety:
 	case w.allows(outcomeCanBeLost, m.deadLetters <= 1+m.returnedDoomed):
-	case w.allows(copyIsSentAgain, e.arrival.conn.closedSenders() > 0 || e.arrival.at-m.doomedAt >= copyLimit):
+	case w.allows(copyIsSentAgain, m.deadLetters <= 1+m.returnedDoomed+e.arrival.conn.closedSenders()+int((e.arrival.at-m.doomedAt)/copyLimit)):
 	default:
-		w.fail(copiesAreRight, m, "%s has %d safety copies, but has returned only %d times", m.label, m.deadLetters, m.returnedDoomed)
+		w.fail(copiesAreRight, m, "%s has %d dead letters or safety copies, but has returned only %d times", m.label, m.deadLetters, m.returnedDoomed)
 	}
 }
 
@@ -87,11 +86,24 @@ func (w *world) judgeLastCopy(m *message) {
 	if last == nil || m.hasLastCopy || !w.needsLastCopy(last.job.consumerPlan, m) {
 		return
 	}
-	troubleEnd := max(w.alarmUntil, w.manager.until, w.queues[m.to.safety.name].blockedUntil)
-	if c := last.job.client; c.disturbedUntil >= last.opened { // a fault of an earlier connection is no excuse
-		troubleEnd = max(troubleEnd, c.disturbedUntil)
-	}
-	if !w.allows(lastCopyFails, last.unheard || troubleEnd > 0 && troubleEnd+redeclareLimit >= last.at || w.transferTime() >= safetyCopyLimit) {
+	if !w.allows(lastCopyIsUnheard, last.unheard) && !w.allows(lastCopyFails, w.hindersCopy(last, w.queues[m.to.safety.name])) {
 		w.fail(copiesAreRight, m, "%s has not copied %s in its last delivery, although nothing has hindered that", last.job.name, m.label)
 	}
+}
+
+// hindersCopy reports whether something has kept a copy from a safety queue since a delivery. A fault of another
+// connection, or one that was over by then, counts only if it can have kept the Client from declaring the queue.
+func (w *world) hindersCopy(d *lastDelivery, safety *queue) bool {
+	s := d.socket
+	if max(w.alarmUntil, safety.blockedUntil, s.disturbedUntil) >= d.at {
+		return true
+	}
+	if w.network.timeFor(s.up.written+s.down.written-d.carried) >= safetyCopyLimit {
+		return true
+	}
+	troubleEnd := max(w.alarmUntil, w.manager.until)
+	for _, other := range s.client.sockets[slices.Index(s.client.sockets, s):] {
+		troubleEnd = max(troubleEnd, other.disturbedUntil)
+	}
+	return d.undeclared && troubleEnd > 0 && troubleEnd+redeclareLimit >= d.at
 }

@@ -39,7 +39,7 @@ func TestOnlyALiveClientMustCopyALastDelivery(t *testing.T) {
 		require.Empty(t, report)
 		require.Equal(t, "B", m.lastDelivery.job.client.name)
 		require.Equal(t, b.ending == stays, m.hasLastCopy)
-		require.Equal(t, b.ending == isKilled, allowed[lastCopyFails])
+		require.Equal(t, b.ending == isKilled, allowed[lastCopyIsUnheard])
 	}
 }
 

@@ -45,7 +45,7 @@ func (w *world) judgeSettled(j *job, r result) {
 	w.event(r.label, "Settled of %s says that %s is %s", j.name, r.label, r.kind)
 	j.unreported[r]--
 	switch {
-	case j.returned && !j.overran:
+	case j.returned && !w.allows(overrunLeavesCalls, j.overran):
 		w.fail(verdictsAreTrue, r.message, "Settled is called for %s after %s has returned", r.label, j.name)
 	case r.kind == wasHandled && !r.succeeded:
 		w.fail(verdictsAreTrue, r.message, "Settled says that %s is handled, but no handler has succeeded", r.label)
@@ -62,9 +62,9 @@ func (w *world) judgeReports(j *job) {
 		committed := j.from.transacted && (r.kind == wasHandled || r.kind == wasGivenUp && (j.from.deadLetter || w.needsCopy(j.consumerPlan, r.message)))
 		switch {
 		case n == 0, !j.listens:
-		case w.allows(outcomeCanBeLost, n < 0 && !committed && j.client.hadLoss):
+		case w.allows(outcomeCanBeLost, n < 0 && !committed && -n <= j.lost[r.message]):
 		case w.allows(commitMissesInputs, n < 0 && committed && -n <= r.missed()):
-		case w.allows(commitMayBeUnknown, n > 0 && committed && (j.client.hadLoss || j.overran || len(r.splitFor) > 0)):
+		case w.allows(commitMayBeUnknown, n > 0 && committed && (n <= j.unanswered[r.message] || j.overran || len(r.splitFor) > 0)):
 		default:
 			w.fail(verdictsAreTrue, r.message, "%s is %s by %s %+d times more than Settled has said", r.label, r.kind, j.name, n)
 		}

@@ -27,9 +27,9 @@ func TestJudgeSettledAfterMissedCommit(t *testing.T) {
 			w := &world{scenario: &scenario{quirks: artemis()}, allowed: map[exception]bool{}}
 			m := &message{record: c.books}
 			m.deadLetters, m.succeeded, m.left = 1, true, true
-			j := &job{client: &client{world: w, hadLoss: true}}
+			j := &job{client: &client{world: w}, jobRecord: newJobRecord()}
 			j.from, j.listens = &queuePlan{transacted: true, deadLetter: true}, true
-			j.unreported, j.lastSucceeded = map[result]int{}, map[*message]bool{m: true}
+			j.lastSucceeded[m], j.lost[m], j.unanswered[m] = true, 1, 1
 			j.noteResult(m, protocol.State{Outcome: protocol.Accepted, Transaction: "new"})
 			for _, kind := range c.says {
 				w.judgeSettled(j, result{m, kind})

@@ -64,16 +64,11 @@ func (w *world) judgeWhole(k callPlan) {
 	if k.method != transact || !slices.ContainsFunc(k.messages, (*message).hasArrived) {
 		return
 	}
-	i := slices.IndexFunc(k.messages, func(m *message) bool { return !m.hasArrived() })
-	if i >= 0 && !w.splitsTransaction(k.messages) {
-		w.fail(verdictsAreTrue, k.messages[i], "a transaction has arrived without %s", k.messages[i].label)
+	for _, m := range k.messages {
+		if !m.hasArrived() && !w.allows(routerHasNoTransactions, w.quirks.ignoresTransactionalState) && !w.allows(scheduleSplitsCommit, m.scheduled) {
+			w.fail(verdictsAreTrue, m, "a transaction has arrived without %s", m.label)
+		}
 	}
-}
-
-// splitsTransaction reports whether the broker may deliver only some of a transaction's messages.
-func (w *world) splitsTransaction(messages []*message) bool {
-	return w.allows(routerHasNoTransactions, w.quirks.ignoresTransactionalState) ||
-		w.allows(scheduleSplitsCommit, hasSchedule(messages))
 }
 
 // takeBackLimit is how long UntilEmpty waits for the messages of a lost link.
@@ -104,9 +99,21 @@ func (w *world) judgeDone(j *job) {
 // judgeLimit checks at the end that a job has taken as many messages as its Limit. A message that comes
 // again after it was given up need not count again.
 func (w *world) judgeLimit(j *job) {
-	if j.fulfilled && (j.settled > j.limit || j.settled+j.requeued < j.limit) && !w.allows(limitCountsWhatIsKnown, j.client.hadLoss) {
+	extra, lacking := j.settled-j.limit, j.limit-j.settled-j.requeued
+	switch {
+	case !j.fulfilled, extra <= 0 && lacking <= 0:
+	case w.allows(limitCountsFewer, lacking > 0 && lacking <= total(j.lost)):
+	case w.allows(limitCountsMore, extra > 0 && extra <= total(j.unanswered)):
+	default:
 		w.fail(verdictsAreTrue, nil, "%s with a Limit of %d has returned nil after %d messages", j.name, j.limit, j.settled)
 	}
+}
+
+func total(counts map[*message]int) (sum int) {
+	for _, n := range counts {
+		sum += n
+	}
+	return sum
 }
 
 // judgeViews checks that each View still shows the message that it showed when a program was given it.

@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/amqpjms/amqpjms/internal/amqptest/protocol"
 )
@@ -20,7 +21,6 @@ func (c *client) dial(context.Context, string, string) (net.Conn, error) {
 		return nil, errors.New("connection refused")
 	}
 	s := c.newSocket(c, fmt.Sprintf("%s/%d", c.name, len(c.sockets)+1))
-	s.opened = c.now()
 	c.sockets = append(c.sockets, s)
 	if c.socket == nil || c.socket.failed { // otherwise its first attach tells what it is for
 		c.socket = s
@@ -51,7 +51,7 @@ func (s *socket) passed(f protocol.Frame) {
 
 func (s *socket) strike(f *fault) {
 	if f.kind != alarm && f.kind != blockedLetters { // neither makes a call fail
-		s.client.disturb(f.lasts)
+		s.disturb(f.lasts)
 	}
 	s.upset(s.now() + f.lasts)
 	switch f.kind {
@@ -81,10 +81,16 @@ func (s *socket) strike(f *fault) {
 		s.reset()
 		s.after(f.lasts, func() { s.far.end("it has noticed the reset") })
 	case blackout: // each side finds out by its idle timeout
-		s.client.disturb(brokerPatience)
+		s.disturb(brokerPatience)
 		s.up.sever()
 		s.down.sever()
 	}
+}
+
+// disturb notes a fault of the connection that lasts for a time.
+func (s *socket) disturb(d time.Duration) {
+	s.disturbedUntil = max(s.disturbedUntil, s.now()+d)
+	s.client.disturbedUntil = max(s.client.disturbedUntil, s.disturbedUntil)
 }
 
 // reset ends the connection for the Client only.

@@ -27,7 +27,7 @@ type socket struct {
 	readErr, writeErr   error
 	reading, writing    deadline
 	failed              bool // the Client can know that the connection is gone
-	opened              time.Duration
+	disturbedUntil      time.Duration
 	failedAt, lastHeard time.Duration
 }
 
@@ -79,7 +79,7 @@ func (s *socket) fail(err error) {
 	if !s.failed {
 		s.failed, s.failedAt, s.readErr, s.writeErr = true, s.now(), err, errors.New("broken pipe")
 		if !s.manages {
-			s.client.disturb(0)
+			s.disturb(0)
 		}
 		s.event("", "%s ends for its Client: %v", s.name, err)
 		s.readable.Broadcast()
