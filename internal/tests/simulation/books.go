@@ -89,7 +89,7 @@ func (m *message) noteFailure(j *job, err error, now time.Duration) {
 // A queueRecord is what has happened to a queue at any time.
 type queueRecord struct {
 	wasShared    bool                      // it had several receivers at once
-	crowdedAt    map[*client]time.Duration // the last time at which it had had no room for a Client for crowdedAfter
+	crowdedAt    map[*client]time.Duration // the last time at which it had had no room for a Client for blockedAfter
 	blockedUntil time.Duration             // by a fault
 	blockedAt    time.Duration             // the last time at which it had been full for blockedAfter
 }
@@ -112,6 +112,7 @@ type jobRecord struct {
 	requeued       int                 // how often it has given up on a message that has returned
 	setAside       int                 // how many of those were undeliverable here
 	lastLink       *receiver
+	hasLostLink    bool // and has attached again, even if the broker has yet to notice the loss
 	returned       bool
 	endedEarly     bool // with an error, or perhaps by its Limit
 	overran        bool // it has returned ErrGraceOverrun

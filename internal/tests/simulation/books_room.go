@@ -2,13 +2,8 @@ package simulation
 
 import "time"
 
-const (
-	// crowdedAfter is the shortest time that the manual gives a destination to take a message.
-	crowdedAfter = time.Second
-
-	// blockedAfter is what the broker sees at least of the 5 s for which Transact waits.
-	blockedAfter = 4900 * time.Millisecond
-)
+// blockedAfter is what the broker sees at least of the 5 s for which a transaction waits.
+const blockedAfter = 4900 * time.Millisecond
 
 // noteCrowding notes that a queue has long been full, and for which Clients through no fault of their own.
 func (w *world) noteCrowding(q *queue) {
@@ -18,7 +13,7 @@ func (w *world) noteCrowding(q *queue) {
 	}
 	for _, c := range w.clients {
 		crowded := w.lasted(q, c, q.isCrowded(c))
-		if crowded >= crowdedAfter {
+		if crowded >= blockedAfter {
 			q.crowdedAt[c] = w.now()
 		}
 	}

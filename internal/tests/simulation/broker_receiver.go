@@ -31,6 +31,9 @@ func (q *queue) addReceiver(c *connection, l *protocol.Link) *receiver {
 	q.receivers = append(q.receivers, r)
 	if r.job != nil {
 		q.event("", "%s attaches to %s on %s", r.job.name, q.name, c.socket.name)
+		if last := r.job.lastLink; last != nil && (last.wasLost() || last.conn.socket.failed) {
+			r.job.hasLostLink = true
+		}
 		r.job.lastLink = r
 		q.wasShared = q.wasShared || len(q.receivers) > 1
 	}

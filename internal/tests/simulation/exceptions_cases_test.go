@@ -77,8 +77,6 @@ func (b *books) deliver(r *receiver, m *message, returns int) *entry {
 	return e
 }
 
-func (b *books) slowDown() { b.m.size = int(attachLimit.Seconds()) * b.network.bandwidth }
-
 // on changes the product.
 func on(h quirks) func(*books) { return func(b *books) { b.quirks = h } }
 
@@ -117,6 +115,9 @@ func verdictCases() []exceptionCase {
 			"only another commit was unanswered": func(b *books) { b.j.unanswered = map[*message]int{b.earlier: 1} },
 			"there was no commit":                func(b *books) { b.in.transacted = false },
 		}},
+		{commitMayBeUnknown, artemis(), func(b *books) {
+			b.in.transacted, b.j.unreported[result{b.m, wasHandled}], b.j.overran = true, 1, true
+		}, judgeReports, changes{"the job has kept to its Grace": func(b *books) { b.j.overran = false }}},
 		{commitMissesInputs, artemis(), func(b *books) {
 			b.in.transacted, b.j.unreported[result{b.m, wasHandled}], b.m.missedCommits = true, -1, 1
 		}, judgeReports, changes{"Settled has told of it twice": func(b *books) { b.j.unreported[result{b.m, wasHandled}]-- }}},
@@ -225,11 +226,11 @@ func healthyCases() []exceptionCase {
 		}},
 		{attachTimesOut, artemis(), func(b *books) {
 			b.k.err = errors.New("the peer did not answer the attach")
-			b.slowDown()
+			b.s.up.congestedAt = b.k.began
 		}, judgeCall, changes{
-			"the network is faster":      func(b *books) { b.network.bandwidth *= 2 },
-			"a message was sent":         func(b *books) { b.output.seen = true },
-			"the call has another error": func(b *books) { b.k.began, b.k.err = time.Second, errors.New("it failed") },
+			"the network was busy only earlier": func(b *books) { b.s.up.congestedAt -= attachLimit },
+			"a message was sent":                func(b *books) { b.output.seen = true },
+			"the call has another error":        func(b *books) { b.k.began, b.k.err = time.Second, errors.New("it failed") },
 		}},
 	}
 }
@@ -284,10 +285,10 @@ func orderCases() []exceptionCase {
 		{sortReorders, rabbitMQ(), func(b *books) {
 			b.deliver(b.r, b.earlier, 1)
 			b.deliver(b.r, b.m, 2)
-			b.j.lost[b.m] = 1
+			b.j.hasLostLink = true
 		}, overtake, changes{
 			"their delivery counts are equal": inOrder,
-			"the job has lost no link":        func(b *books) { clear(b.j.lost) },
+			"the job has lost no link":        func(b *books) { b.j.hasLostLink = false },
 			"the broker keeps their places":   on(artemis()),
 		}},
 		{tooManyReturned, classic(), func(b *books) {
@@ -359,6 +360,9 @@ func endCases() []exceptionCase {
 			"the job has waited less":    func(b *books) { b.j.began, b.c.disturbedUntil = time.Hour-attachLimit+1, time.Hour },
 			"the job has another error":  func(b *books) { b.err = errors.New("it failed") },
 		}},
+		{emptyNeedsAnswer, artemis(), func(b *books) {
+			b.j.untilEmpty, b.err, b.s.down.congestedAt = true, errors.New("the broker did not say"), time.Hour-2*attachLimit
+		}, judgeJob, changes{"the network was busy only earlier": func(b *books) { b.s.down.congestedAt-- }}},
 		{setAsideFailsJob, brokerJ(), func(b *books) {
 			b.j.untilEmpty, b.j.setAside, b.err = true, 1, errors.New("set ConsumeOptions.DeadLetter")
 		}, judgeJob, changes{

@@ -64,7 +64,15 @@ func (w *world) judgeJob(j *job, err error) (again bool) {
 // mayHaveBeenSilent reports whether a fault or the network can have kept an answer from a job that returns now. The job waits
 // attachLimit for that answer, and as long again for its link to close.
 func (w *world) mayHaveBeenSilent(j *job) bool {
-	return w.now()-j.began >= attachLimit && (j.client.disturbedUntil >= max(j.began, w.now()-2*attachLimit) || w.isSlow())
+	return w.now()-j.began >= attachLimit && max(j.client.disturbedUntil, j.client.congestedAt()) >= max(j.began, w.now()-2*attachLimit)
+}
+
+// congestedAt returns the last time at which a connection of the Client was busy enough to hold up an answer for attachLimit.
+func (c *client) congestedAt() (last time.Duration) {
+	for _, s := range c.sockets {
+		last = max(last, s.up.congestedAt, s.down.congestedAt)
+	}
+	return last
 }
 
 // mayNeverEnd reports whether replicas may be passing an input back and forth whose commit the broker refuses. Each of their
@@ -76,15 +84,12 @@ func (w *world) mayNeverEnd(p consumerPlan, jobs int) bool {
 }
 
 // isSlow reports whether the messages of the scenario can keep an answer waiting for attachLimit.
-func (w *world) isSlow() bool { return w.transferTime() >= attachLimit }
-
-// transferTime returns how long the bodies of all messages keep the network busy.
-func (w *world) transferTime() time.Duration {
+func (w *world) isSlow() bool {
 	var bytes int
 	for _, m := range w.messages {
 		bytes += m.size
 	}
-	return w.network.timeFor(bytes)
+	return w.network.timeFor(bytes) >= attachLimit
 }
 
 // unfinished describes some work that has not ended, and returns a message of it or nil.

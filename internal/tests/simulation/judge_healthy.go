@@ -46,7 +46,7 @@ func (w *world) judgeFailedCall(k *call) {
 	case w.allows(fullQueueFailsTransact, k.method == transact && slices.ContainsFunc(k.messages, lackedRoom)):
 	case w.allows(transactionNeedsSessions, k.method == transact && errors.Is(k.err, amqpjms.ErrUnsupported) && len(bytes)+1 > c.sessionsForSending()):
 	case w.allows(repliesNeedSession, unseen && k.lacksReplySession()):
-	case w.allows(attachTimesOut, unseen && w.now() > k.began && w.isSlow() && strings.Contains(k.err.Error(), "did not answer")): // an earlier call may have begun the wait
+	case w.allows(attachTimesOut, unseen && w.now() > k.began && c.congestedAt() > max(0, k.began-attachLimit) && strings.Contains(k.err.Error(), "did not answer")): // an earlier call may have begun the wait
 	default:
 		w.fail(healthyIsKept, k.messages[0], "%s fails without a fault: %v", k.method, k.err)
 	}

@@ -52,7 +52,7 @@ func (w *world) judgeOrder(j *job, m *message) {
 		case w.allows(groupGoesOn, j.goesOnWithout[e] || ahead && e.handedBack > 0):
 		case w.allows(brokerHasNoGroups, ahead && wereApart && !w.quirks.assignsGroups):
 		case w.allows(lossReorders, ahead && w.quirks.returnsBehind && (e.returnedByLoss || m.returnedByLoss)):
-		case w.allows(sortReorders, w.quirks.returnsBehind && len(j.lost) > 0 && j.deliveryCounts[m] > j.deliveryCounts[e]):
+		case w.allows(sortReorders, w.quirks.returnsBehind && j.hasLostLink && j.deliveryCounts[m] > j.deliveryCounts[e]):
 		case w.allows(tooManyReturned, ahead && e.partlyTaken):
 		case w.allows(firstArrivesAtStop, ahead && e.takenAtStop):
 		case w.allows(outputsFollowDelivery, ahead && e.returnedByRollback):

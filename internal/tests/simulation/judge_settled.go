@@ -64,7 +64,7 @@ func (w *world) judgeReports(j *job) {
 		case n == 0, !j.listens:
 		case w.allows(outcomeCanBeLost, n < 0 && !committed && -n <= j.lost[r.message]):
 		case w.allows(commitMissesInputs, n < 0 && committed && -n <= r.missed()):
-		case w.allows(commitMayBeUnknown, n > 0 && committed && (n <= j.unanswered[r.message] || j.overran || len(r.splitFor) > 0)):
+		case w.allows(commitMayBeUnknown, n > 0 && committed && (n <= j.unanswered[r.message] || j.overran)):
 		default:
 			w.fail(verdictsAreTrue, r.message, "%s is %s by %s %+d times more than Settled has said", r.label, r.kind, j.name, n)
 		}

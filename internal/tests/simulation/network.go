@@ -9,6 +9,9 @@ func (n networkPlan) timeFor(bytes int) time.Duration {
 	return time.Duration(bytes) * time.Second / time.Duration(n.bandwidth)
 }
 
+// congestedAfter is how long one direction must be busy at least, if a question and its answer take attachLimit.
+const congestedAfter = attachLimit / 2
+
 // A pipe is one direction of a connection. Its bytes wait in a buffer, leave in segments at the pace of
 // the bandwidth, and arrive after the delay.
 type pipe struct {
@@ -21,6 +24,9 @@ type pipe struct {
 	stalledUntil time.Duration
 	closed       bool // the stream ends after the buffer
 	broken       bool // nothing more arrives
+
+	busySince, sentAt time.Duration // when it last began to send without a pause, and when the last segment left
+	congestedAt       time.Duration // the last time at which it had been sending for congestedAfter
 
 	written, arrived int              // bytes so far
 	awaited          []awaitedArrival // oldest first
@@ -74,9 +80,16 @@ func (p *pipe) send() {
 			continue
 		}
 		n := min(len(p.buffer), p.network.bandwidth/4)
+		if p.now() > p.sentAt {
+			p.busySince = p.now()
+		}
 		p.sleep(p.network.timeFor(n))
 		for p.now() < p.stalledUntil {
 			p.sleep(p.stalledUntil - p.now())
+		}
+		p.sentAt = p.now()
+		if p.sentAt-p.busySince >= congestedAfter {
+			p.congestedAt = p.sentAt
 		}
 		s := segment{arrives: p.now() + p.network.delay}
 		ended = n == 0
