@@ -59,12 +59,13 @@ type record struct {
 
 // A lastDelivery is the last one that a default quorum queue allows.
 type lastDelivery struct {
-	job        *job
-	socket     *socket
-	at         time.Duration
-	carried    int  // the bytes that had arrived over the socket by then
-	undeclared bool // the safety queue did not exist yet
-	unheard    bool // the connection had already ended for the Client, which the broker had not noticed
+	job           *job
+	socket        *socket
+	at            time.Duration
+	carried       int  // the bytes that had arrived over the socket by then
+	writtenBefore int  // the bytes that the Client had written when the message reached it; MaxInt until then
+	undeclared    bool // the safety queue did not exist yet
+	unheard       bool // the connection had already ended for the Client, which the broker had not noticed
 }
 
 // An overtaken message is one that a job lacked when it got a later one of the group.
@@ -153,8 +154,10 @@ func (w *world) noteDelivery(r *receiver, e *entry) {
 	e.holder, r.mostHeld = r, max(r.mostHeld, len(r.unsettled))
 	if r.job != nil && w.copiesAtLimit() && e.returns == w.deliveryLimit-1 {
 		s := r.conn.socket
-		e.lastDelivery = &lastDelivery{job: r.job, socket: s, at: w.now(), carried: s.up.arrived + s.down.arrived,
-			undeclared: e.to.safety != nil && e.to.safety.kind == missing, unheard: s.failed}
+		last := &lastDelivery{job: r.job, socket: s, at: w.now(), carried: s.up.arrived + s.down.arrived,
+			undeclared: e.to.safety != nil && e.to.safety.kind == missing, unheard: s.failed, writtenBefore: math.MaxInt}
+		s.down.afterArrival(func() { last.writtenBefore = s.up.written })
+		e.lastDelivery = last
 	}
 	e.firstDeliveredAt = cmp.Or(e.firstDeliveredAt, w.now())
 	if e.group != "" && r.firstGroupAt == 0 {

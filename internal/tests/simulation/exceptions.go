@@ -55,9 +55,10 @@ const (
 	setAsideFailsJob         exception = "docs/troubleshooting.md: On Broker-J, a rejected message may have stayed in the queue"
 
 	// Rule 6.
-	lastCopyFails     exception = "docs/troubleshooting.md: It can fail during a memory or disk alarm, on a slow or dropped connection, or without permission"
-	lastCopyIsUnheard exception = "docs/troubleshooting.md: a process whose death the broker has not noticed yet"
-	copyIsSentAgain   exception = "client_deadletter.go: It sends again if that copy has failed, or if the broker has answered a later message"
+	lastCopyFails          exception = "docs/troubleshooting.md: It can fail during a memory or disk alarm, on a slow or dropped connection, or without permission"
+	stopMissesLastDelivery exception = "docs/troubleshooting.md: on a slow or dropped connection"
+	lastCopyIsUnheard      exception = "docs/troubleshooting.md: a process whose death the broker has not noticed yet"
+	copyIsSentAgain        exception = "client_deadletter.go: It sends again if that copy has failed, or if the broker has answered a later message"
 )
 
 // allows returns applies, and notes an exception that applies.

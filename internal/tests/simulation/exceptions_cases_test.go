@@ -425,6 +425,13 @@ func copyCases() []exceptionCase {
 			"the queue exists":                   last(func(b *books) { b.safety.kind = letters }),
 			"there was time to declare it again": func(b *books) { b.manager.until-- },
 		}},
+		{stopMissesLastDelivery, rabbitMQ(), func(b *books) {
+			lastOn(b, b.r)
+			b.m.lastDelivery.at -= inTransitLimit
+		}, drop, changes{
+			"the job has waited less": func(b *books) { b.m.lastDelivery.at++ },
+			"the message had arrived": func(b *books) { b.s.heard, b.m.lastDelivery.writtenBefore = 100, 99 },
+		}},
 		{outcomeCanBeLost, rabbitMQ(), func(b *books) { failWhileAt(b, b.otherReceiver()) }, copyAgain, changes{
 			"the message has not returned": func(b *books) { failWhileAt(b, b.r) },
 			"it is the third copy":         aThird,
