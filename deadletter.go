@@ -49,12 +49,8 @@ func (c Consumer) AppendDeadLetter(dst, msg []byte, to Destination, reason error
 	why := c.Peer.deadLetterReason(inspectable(reason))
 	var m RawMessage
 	_ = m.Parse(msg) // a malformed message is wrapped, and does not say where it was sent
-	s := sending{to: to, now: now, forwarded: true}
-	isRefused := func(letter *RawMessage) bool {
-		return s.refusal(s.faultsOf(letter, &c.Peer, allRows), &c.Peer, hold{}) != nil
-	}
 	l := letterhead{from: c, to: to, why: why, sentTo: c.ViewRaw(&m, now).sentToAt(&c.Peer), now: now}
-	return l.appendLetter(dst, msg, isRefused)
+	return l.appendLetter(dst, msg)
 }
 
 // deadLetterReason returns the DeadLetterReason of a letter that the peer will store. Errors often quote data, so it
@@ -99,13 +95,9 @@ const (
 
 // appendLetter appends the dead letter for an encoded message. That is a copy if possible. Otherwise it wraps the original,
 // so that even a malformed message is kept. Either letter is larger than the original, and can exceed the broker's size limit.
-func (l *letterhead) appendLetter(dst, original []byte, isRefused func(*RawMessage) bool) ([]byte, error) {
+func (l *letterhead) appendLetter(dst, original []byte) ([]byte, error) {
 	b, err := l.appendCopy(dst, original)
-	if errors.As(err, new(*WireError)) { // the original is malformed
-		b, err = l.appendWrapped(dst, original)
-	}
-	var letter RawMessage
-	if err == nil && letter.Parse(b[len(dst):]) == nil && isRefused(&letter) { // the broker cannot take one of its values
+	if errors.Is(err, errFatal) || errors.As(err, new(*WireError)) { // the broker cannot take the original, or it is malformed
 		return l.appendWrapped(dst, original)
 	}
 	return b, err

@@ -158,7 +158,7 @@ func TestClientRefusesIgnoredSchedule(t *testing.T) {
 		"schedule that has run":     {product: artemisProduct, properties: entry("scheduledJobId", "ID:1"), annotations: cronAnnotation},
 		"a plugin's delay":          {product: artemisProduct, annotations: entry("x-delay", 5000)},
 		"with a plugin's delay":     {product: "RabbitMQ", properties: cron, annotations: entry("x-delay", 5000)},
-		"with that as a property":   {product: "RabbitMQ", properties: entry("x-delay", amqpjms.ValueOf("", 5000)), annotations: cron},
+		"with that as a property":   {product: "RabbitMQ", properties: entry("x-delay", amqpjms.ValueOf("", 5000)), annotations: cronAnnotation},
 		"with a plugin's 0":         {product: "RabbitMQ", properties: cron, annotations: entry("x-delay", 0), want: "CRON"},
 		"with another's plugin":     {product: artemisProduct, properties: cron, annotations: entry("x-delay", 5000), want: "CRON"},
 		"with Broker-J's time":      {product: brokerJProduct, properties: cron, annotations: entry("x-qpid-not-valid-before", int64(1)<<42)},

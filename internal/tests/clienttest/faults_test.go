@@ -109,7 +109,7 @@ func TestRefusalOfAScheduledMessageIsUnsupported(t *testing.T) {
 	})
 }
 
-// At a broker that does not name its product, a fault causes only a warning. The delay still needs a scheduler.
+// At a broker that does not name its product, a fault that is not fatal causes only a warning. The delay still needs a scheduler.
 func TestClientTestsTheSchedulerForAMessageWithAFault(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
 		g.broker.Product, g.options.Peer = "", amqpjms.ActiveMQ()
@@ -155,7 +155,7 @@ func TestClientWarnsOnceOfFault(t *testing.T) {
 		"array in a map":            {product: namedClassic, m: &amqpjms.Message{Body: amqpjms.Body{Value: map[string]any{"k": []float64{1.5}}}}},
 		"only a stream fails":       {product: namedRabbit, m: withAnnotation("x-stream-filter-value", int64(7))},
 		"a version serves it":       {product: namedRabbit, m: withProperty("p", amqpjms.RawValue("\xe0\x02\x02\x41"))},
-		"product is not detected":   {peer: amqpjms.BrokerJ(), m: withProperty("p", []any{"s"})},
+		"product is not detected":   {peer: amqpjms.ActiveMQ(), m: withProperty("when", time.Unix(1, 0))},
 	}, func(t *testing.T, g *rig, row row) {
 		g.announce(row.product, "4.2.5")
 		g.options.Peer = row.peer

@@ -43,6 +43,11 @@ func TestFilesUseThoseAbove(t *testing.T) {
 			continue
 		}
 		family, _, _ := strings.Cut(strings.TrimSuffix(name, ".go"), "_")
+		for longer := range layerOf { // a part of a family can have a layer of its own
+			if strings.HasPrefix(name, longer) && strings.Contains(longer, "_") {
+				family = longer
+			}
+		}
 		require.Contains(t, layerOf, family, "CONTRIBUTING.md lists the family of %s", name)
 		file, err := parser.ParseFile(fset, name, nil, parser.SkipObjectResolution)
 		require.NoError(t, err)
