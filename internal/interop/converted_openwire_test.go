@@ -4,6 +4,7 @@ package interop
 
 import (
 	"context"
+	"encoding/json"
 	"strconv"
 	"testing"
 	"time"
@@ -53,9 +54,8 @@ func waysToSendAnew(t *testing.T, s *site, v amqpjms.View, to node) map[string]f
 // the scheduler. View.DeliveryTime cannot see that delay, and returns JMSTimestamp.
 //
 // Artemis gives an OpenWire message a new id, which View.MessageID returns, as Qpid JMS does, and keeps the sender's in
-// __HDR_MESSAGE_ID. Reply works if the request has a correlation id, unless the Client has MessageIDOnly, and also for a
-// temporary queue or topic. Otherwise it returns nil, but Spring's sendAndReceive and Camel's useMessageIDAsCorrelationID
-// find no match. The acceptor from artemis create has supportAdvisory=false, so an OpenWire responder never learns of a
+// __HDR_MESSAGE_ID. Reply uses the sender's, for which Spring's sendAndReceive and Camel's useMessageIDAsCorrelationID
+// wait. The acceptor from artemis create has supportAdvisory=false, so an OpenWire responder never learns of a
 // temporary queue, and throws "Cannot publish to a deleted Destination".
 func TestConvertedFromOpenWire(t *testing.T) {
 	s := polyglotArtemis().site(t)
@@ -105,17 +105,30 @@ func TestConvertedFromOpenWire(t *testing.T) {
 		}
 	})
 
-	t.Run("a reply to a named queue needs the property", func(t *testing.T) {
-		q, replies := s.node(t, "questions"), s.node(t, "replies")
-		in := client.mailbox(t, q.consumer())
-		sent := a.send(t, q.jms, message{Headers: map[string]value{"JMSReplyTo": replies.jms}})
-		request := in.next(t)
-		assert.Equal(t, must(request.MessageID()), must(request.Answer(amqpjms.CorrelationIDFirst)).CorrelationID)
+	// selected returns the text of the reply that a requester gets by selecting its request's id.
+	selected := func(t *testing.T, replies node, request view) *value {
+		var id string
+		require.NoError(t, json.Unmarshal(request.JMSMessageID.V, &id))
+		got := a.must(t, command{Op: "receive", Destination: &replies.jms, Selector: "JMSCorrelationID = '" + id + "'"}).Message
+		require.NotNil(t, got, "no reply has the id %s", id)
+		return &got.Body
+	}
+	var copied []property // what a Java application copies from an OpenWire request
 
-		reply := amqpjms.NewText("re")
-		reply.CorrelationID = must(amqpjms.ParseID(must(request.Property("__HDR_MESSAGE_ID").Text()).Or("")))
-		require.NoError(t, client.Reply(patiently(t), request, reply))
-		assert.Equal(t, sent.JMSMessageID, a.receive(t, replies.jms).JMSCorrelationID)
+	t.Run("a reply to a named queue matches the message id", func(t *testing.T) {
+		q, retries, replies := s.node(t, "questions"), s.node(t, "retries"), s.node(t, "replies")
+		in, again := client.mailbox(t, q.consumer()), client.mailbox(t, retries.consumer())
+		for _, way := range []string{"at once", "without a timestamp", "resent"} {
+			sent := a.send(t, q.jms, message{Headers: map[string]value{"JMSReplyTo": replies.jms}, DisableMessageTimestamp: way == "without a timestamp"})
+			request := in.next(t)
+			copied = []property{{"__HDR_MESSAGE_ID", sent.JMSMessageID}, {"__HDR_BROKER_IN_TIME", jms(must(request.Property("__HDR_BROKER_IN_TIME").Long()))}}
+			if way == "resent" {
+				require.NoError(t, client.Resend(patiently(t), retries.destination, request, nil))
+				request = again.next(t)
+			}
+			require.NoError(t, client.Reply(patiently(t), request, amqpjms.NewText(way)))
+			assert.Equal(t, new(jms(way)), selected(t, replies, sent))
+		}
 	})
 
 	t.Run("a request that is sent anew is answered by its new id", func(t *testing.T) {
@@ -124,15 +137,13 @@ func TestConvertedFromOpenWire(t *testing.T) {
 		for _, scheme := range []string{"core", "amqp"} {
 			a.connect(t, scheme+"://"+s.hostPort)
 			temporary := a.must(t, command{Op: "temporary", Kind: "temporary-queue"}).Destination
-			sent := a.send(t, q.jms, message{
-				Headers:    map[string]value{"JMSReplyTo": *temporary},
-				Properties: []property{{"__HDR_MESSAGE_ID", jms("ID:host-40123-1766758000000-1:1:1:1:7")}},
-			})
-			request := in.next(t)
-			require.True(t, request.Property("__HDR_MESSAGE_ID").Exists(), scheme)
-			t.Logf("%s gives the request the id %v", scheme, must(request.MessageID()))
-			require.NoError(t, client.Reply(patiently(t), request, amqpjms.NewText("re")))
-			assert.Equal(t, sent.JMSMessageID, a.receive(t, *temporary).JMSCorrelationID, scheme)
+			for _, replyTo := range []value{*temporary, s.node(t, "answers-"+scheme).jms} {
+				sent := a.send(t, q.jms, message{Headers: map[string]value{"JMSReplyTo": replyTo}, Properties: copied})
+				request := in.next(t)
+				require.True(t, request.Property("__HDR_MESSAGE_ID").Exists(), scheme)
+				require.NoError(t, client.Reply(patiently(t), request, amqpjms.NewText("re")))
+				assert.Equal(t, sent.JMSMessageID, a.receive(t, replyTo).JMSCorrelationID, "%s, %s", scheme, replyTo.Kind)
+			}
 		}
 	})
 }
