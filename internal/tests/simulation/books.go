@@ -32,6 +32,7 @@ type record struct {
 	returnedByLoss     bool        // with a connection, or with a link that the broker has closed
 	returnedByRollback bool
 	partlyTaken        bool        // a job that could take no more has given it back, behind others that had returned
+	takenNearLimit     bool        // likewise for a job that took no more, because that would use up their deliveries
 	takenAtStop        bool        // likewise for a job whose first message of any group came while it stopped
 	splitFor           []*receiver // those that had it in a commit which the scheduler then rejected
 	lostSplits         int         // how many of those came before the broker last closed a link that had it
@@ -89,10 +90,11 @@ func (m *message) noteFailure(j *job, err error, now time.Duration) {
 
 // A queueRecord is what has happened to a queue at any time.
 type queueRecord struct {
-	wasShared    bool                      // it had several receivers at once
-	crowdedAt    map[*client]time.Duration // the last time at which it had had no room for a Client for blockedAfter
-	blockedUntil time.Duration             // by a fault
-	blockedAt    time.Duration             // the last time at which it had been full for blockedAfter
+	lookUpRefused bool                      // so a Client could not learn whether it has a dead-letter exchange
+	wasShared     bool                      // it had several receivers at once
+	crowdedAt     map[*client]time.Duration // the last time at which it had had no room for a Client for blockedAfter
+	blockedUntil  time.Duration             // by a fault
+	blockedAt     time.Duration             // the last time at which it had been full for blockedAfter
 }
 
 // A jobRecord is what has been seen of a job.
@@ -159,6 +161,7 @@ func (w *world) noteDelivery(r *receiver, e *entry) {
 		s.down.afterArrival(func() { last.writtenBefore = s.up.written })
 		e.lastDelivery = last
 	}
+	r.nearLimit = w.quirks.countsReleases && e.returns+1 >= lateDelivery
 	e.firstDeliveredAt = cmp.Or(e.firstDeliveredAt, w.now())
 	if e.group != "" && r.firstGroupAt == 0 {
 		r.firstGroupAt = math.MaxInt64
@@ -183,6 +186,7 @@ func (w *world) noteDelivery(r *receiver, e *entry) {
 
 const (
 	largestWindow = 256                     // messages that a Client holds at most by default
+	lateDelivery  = 16                      // from which on a Client takes the messages of a quorum queue one by one
 	catchUpTime   = 1500 * time.Millisecond // for which a Client that stops takes returned messages
 )
 
@@ -193,6 +197,7 @@ func (w *world) noteReturn(r *receiver, e *entry) {
 		capped := j.held > 0 || j.limit > 0 || j.grace > 0 || r.mostHeld+q.returnedByOthers(r) >= largestWindow
 		slow := w.network.timeFor(q.bytes) >= catchUpTime || j.client.disturbedUntil >= j.began
 		e.partlyTaken = e.partlyTaken || capped || slow
+		e.takenNearLimit = e.takenNearLimit || r.nearLimit
 		e.takenAtStop = e.takenAtStop || j.client.stopping && r.firstGroupAt >= j.client.stoppedAt
 	}
 	e.holder, e.returnedBy = nil, r

@@ -36,9 +36,12 @@ func (c *connection) manage(t protocol.Transfer) {
 	case troubled && c.manager.ignores:
 		return
 	case troubled:
+		if q != nil && !isSafety {
+			q.lookUpRefused = true
+		}
 		c.replies.Detach(true, protocol.Failure("amqp:unauthorized-access", nil))
 		return
-	case q == nil || isSafety != (method == "PUT") || isSafety && q.keepsRejected:
+	case q == nil || isSafety != (method == "PUT") || isSafety && q.keepsRejected && !c.allows(lookUpIsRefused, q.lookUpRefused):
 		c.fail(copiesAreRight, nil, "%s has no reason to %s %s", c.socket.name, method, name)
 	case isSafety && q.safety.kind == missing:
 		q.safety.kind, status = letters, "201"

@@ -21,6 +21,7 @@ type receiver struct {
 	mostHeld   int               // of them
 	kept       []*entry          // those that have returned, and wait for its credit
 	takenBack  map[uint32]*entry // those that were unsettled when the broker closed the link
+	nearLimit  bool              // its latest message was near the default limit of deliveries
 	sawRefusal bool              // of a commit with some of its messages
 
 	firstGroupAt time.Duration // when its first grouped message reached the Client; 0 if none was sent, MaxInt64 until it arrives

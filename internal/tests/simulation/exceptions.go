@@ -44,6 +44,7 @@ const (
 	lossReorders          exception = "docs/troubleshooting.md: The broker can redeliver messages behind later ones of their group"
 	sortReorders          exception = "workers_credit.go: The sort can itself reorder a group that arrived in order"
 	tooManyReturned       exception = "docs/troubleshooting.md: can put returned messages behind any that were returned earlier"
+	limitPreventsCatchUp  exception = "internal/client/window/window.go: taking those messages could exhaust their delivery limit"
 	firstArrivesAtStop    exception = "docs/troubleshooting.md: if a consumer's first grouped message arrives while it stops"
 	outputsFollowDelivery exception = "docs/troubleshooting.md: After a rollback, the broker can redeliver in another order"
 
@@ -57,6 +58,7 @@ const (
 	// Rule 6.
 	lastCopyFails          exception = "docs/troubleshooting.md: It can fail during a memory or disk alarm, on a slow or dropped connection, or without permission"
 	stopMissesLastDelivery exception = "docs/troubleshooting.md: on a slow or dropped connection"
+	lookUpIsRefused        exception = "client_safetycopy.go: refuse a look-up to a user who may not configure the source"
 	lastCopyIsUnheard      exception = "docs/troubleshooting.md: a process whose death the broker has not noticed yet"
 	copyIsSentAgain        exception = "client_deadletter.go: It sends again if that copy has failed, or if the broker has answered a later message"
 )

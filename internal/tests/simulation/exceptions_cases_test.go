@@ -301,6 +301,16 @@ func orderCases() []exceptionCase {
 				returnBehind(b)
 			},
 		}},
+		{limitPreventsCatchUp, rabbitMQ(), func(b *books) {
+			b.deliver(b.r, b.earlier, lateDelivery-1)
+			returnBehind(b)
+		}, overtake, changes{
+			"they arrived in order": inOrder,
+			"it was an earlier delivery": func(b *books) {
+				b.deliver(b.r, b.earlier, lateDelivery-2)
+				returnBehind(b)
+			},
+		}},
 		{firstArrivesAtStop, classic(), func(b *books) {
 			b.c.stopping, b.c.stoppedAt, b.r.firstGroupAt = true, time.Minute, time.Minute
 			returnBehind(b)
@@ -395,13 +405,15 @@ func copyCases() []exceptionCase {
 	}
 	drop := func(b *books) { b.noteDropped(b.m) }
 	reconnect := func(b *books) { lastOn(b, b.attach(b.j)) }
-	// copyAgain has a second copy arrive.
-	copyAgain := func(b *books) {
+	copyOnce := func(b *books) {
 		b.in.safety = b.safety.queuePlan
-		b.m.deadLetters++
 		e := &entry{message: b.m, arrival: &arrival{sender: &sender{conn: b.s.far}, at: time.Hour}}
 		e.raw.Header.Mode = amqpjms.Persistent
 		b.judgeLetter(b.safety, e)
+	}
+	copyAgain := func(b *books) {
+		b.m.deadLetters++
+		copyOnce(b)
 	}
 	aThird := func(b *books) { b.m.deadLetters++ }
 	// failWhileAt has the job's handler fail for good while a receiver has the message.
@@ -431,6 +443,10 @@ func copyCases() []exceptionCase {
 		}, drop, changes{
 			"the job has waited less": func(b *books) { b.m.lastDelivery.at++ },
 			"the message had arrived": func(b *books) { b.s.heard, b.m.lastDelivery.writtenBefore = 100, 99 },
+		}},
+		{lookUpIsRefused, rabbitMQ(), func(b *books) { b.in.keepsRejected, b.in.lookUpRefused = true, true }, copyOnce, changes{
+			"the look-up was answered":      func(b *books) { b.in.lookUpRefused = false },
+			"the consumer has NoSafetyCopy": func(b *books) { b.c.consumers[0].noSafetyCopy = true },
 		}},
 		{outcomeCanBeLost, rabbitMQ(), func(b *books) { failWhileAt(b, b.otherReceiver()) }, copyAgain, changes{
 			"the message has not returned": func(b *books) { failWhileAt(b, b.r) },

@@ -54,6 +54,7 @@ func (w *world) judgeOrder(j *job, m *message) {
 		case w.allows(lossReorders, ahead && w.quirks.returnsBehind && (e.returnedByLoss || m.returnedByLoss)):
 		case w.allows(sortReorders, w.quirks.returnsBehind && j.hasLostLink && j.deliveryCounts[m] > j.deliveryCounts[e]):
 		case w.allows(tooManyReturned, ahead && e.partlyTaken):
+		case w.allows(limitPreventsCatchUp, ahead && e.takenNearLimit):
 		case w.allows(firstArrivesAtStop, ahead && e.takenAtStop):
 		case w.allows(outputsFollowDelivery, ahead && e.returnedByRollback):
 		default:

@@ -43,10 +43,11 @@ func (w *world) judgeLetter(q *queue, e *entry) {
 	why, _ := amqpjms.Consumer{}.ViewRaw(&e.raw, w.began).ApplicationProperty("DeadLetterReason").Text() // "" if it is damaged
 	isLast, isSafety := strings.Contains(why.Or(""), "last delivery"), q.name != deadLetters
 	w.event(m.label, "%s is copied to %s: %s", m.label, q.name, why.Or(""))
+	isDue := !p.noSafetyCopy && (isLast && m.lastDelivery != nil || !isLast && !p.from.deadLetter)
 	switch {
 	case isLast && !isSafety:
 		w.fail(copiesAreRight, m, "the copy of the last delivery of %s is in DeadLetter", m.label)
-	case isSafety && (q.queuePlan != m.to.safety || isLast && !w.needsLastCopy(p, m) || !isLast && !w.needsCopy(p, m)):
+	case isSafety && (q.queuePlan != m.to.safety || !isDue || !w.deletesRejected(m) && !w.allows(lookUpIsRefused, w.queues[m.to.name].lookUpRefused)):
 		w.fail(copiesAreRight, m, "%s needs no copy in %s", m.label, q.name)
 	case isSafety && w.quirks.hasQuorumQueues && e.raw.Header.Mode != amqpjms.Persistent:
 		w.fail(copiesAreRight, m, "the safety copy of %s is not persistent", m.label)
