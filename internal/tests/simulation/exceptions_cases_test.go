@@ -156,7 +156,10 @@ func onceCases() []exceptionCase {
 			"the job has repeated the commit on one connection": func(b *books) { b.m.splitFor[1] = b.r },
 			"the scheduler has rejected no commit":              func(b *books) { b.m.splitFor = nil },
 		}},
-		{commitMissesInputs, artemis(), func(b *books) { b.output.arrivals, b.m.missedCommits = 1, 1 }, judgeOutputs, loseOutput},
+		{commitMissesInputs, artemis(), func(b *books) { b.output.arrivals, b.m.missedCommits = 1, 1 }, judgeOutputs, changes{
+			"a handled input lacks an output":            func(b *books) { b.m.outcome = protocol.Accepted },
+			"the missed commit had only its dead letter": func(b *books) { b.m.outcome, b.m.deadLetters, b.m.missedDeadLetters = protocol.Accepted, 1, 1 },
+		}},
 		{routerHasNoTransactions, router(), func(b *books) { b.output.arrivals = 1 }, judgeOutputs, loseOutput},
 		{scheduleSplitsCommit, classic(), func(b *books) { b.output.arrivals, b.second.scheduled, b.m.splitFor = 1, true, []*receiver{b.r} }, judgeOutputs, loseOutput},
 	}

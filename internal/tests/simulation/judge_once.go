@@ -75,7 +75,7 @@ func (w *world) judgeReturn(j *job, m *message, s protocol.State) {
 
 // judgeOutputs checks at the end that an input has its outputs if it was handled, and otherwise none.
 func (w *world) judgeOutputs(m *message) {
-	handled := m.outcome == protocol.Accepted && m.deadLetters == 0
+	handled := m.outcome == protocol.Accepted && m.deadLetters <= m.missedDeadLetters // those did not end its time in the queue
 	i := slices.IndexFunc(m.outputs, func(o *message) bool { return o.hasArrived() != handled })
 	switch {
 	case i < 0:
