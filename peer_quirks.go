@@ -25,9 +25,6 @@ const (
 )
 
 // hasProduct reports whether the peer's product was detected or set.
-//
-// If the broker does not identify itself, the Client only warns about values that it may mishandle, even if
-// ClientOptions.Peer is set. It still refuses a schedule that the configured Peer ignores.
 func (p *Peer) hasProduct() bool { return p.Product != "" }
 
 // isRabbitMQ reports whether the peer is any version of RabbitMQ.

@@ -33,7 +33,7 @@ type record struct {
 	returnedByRollback bool
 	partlyTaken        bool        // a job that could take no more has given it back, behind others that had returned
 	takenNearLimit     bool        // likewise for a job that took no more, because that would use up their deliveries
-	takenAtStop        bool        // likewise for a job whose first message of any group came while it stopped
+	takenAtStop        bool        // likewise for a job whose first grouped message after a silence came while it stopped
 	splitFor           []*receiver // those that had it in a commit which the scheduler then rejected
 	lostSplits         int         // how many of those came before the broker last closed a link that had it
 	missedCommits      int         // those that went ahead without it, as the broker had closed its link
@@ -60,13 +60,12 @@ type record struct {
 
 // A lastDelivery is the last one that a default quorum queue allows.
 type lastDelivery struct {
-	job           *job
-	socket        *socket
-	at            time.Duration
-	carried       int  // the bytes that had arrived over the socket by then
-	writtenBefore int  // the bytes that the Client had written when the message reached it; MaxInt until then
-	undeclared    bool // the safety queue did not exist yet
-	unheard       bool // the connection had already ended for the Client, which the broker had not noticed
+	job        *job
+	socket     *socket
+	at         time.Duration
+	carried    int  // the bytes that had arrived over the socket by then
+	undeclared bool // the safety queue did not exist yet
+	unheard    bool // the connection had already ended for the Client, which the broker had not noticed
 }
 
 // An overtaken message is one that a job lacked when it got a later one of the group.
@@ -156,16 +155,13 @@ func (w *world) noteDelivery(r *receiver, e *entry) {
 	e.holder, r.mostHeld = r, max(r.mostHeld, len(r.unsettled))
 	if r.job != nil && w.copiesAtLimit() && e.returns == w.deliveryLimit-1 {
 		s := r.conn.socket
-		last := &lastDelivery{job: r.job, socket: s, at: w.now(), carried: s.up.arrived + s.down.arrived,
-			undeclared: e.to.safety != nil && e.to.safety.kind == missing, unheard: s.failed, writtenBefore: math.MaxInt}
-		s.down.afterArrival(func() { last.writtenBefore = s.up.written })
-		e.lastDelivery = last
+		e.lastDelivery = &lastDelivery{job: r.job, socket: s, at: w.now(), carried: s.up.arrived + s.down.arrived,
+			undeclared: e.to.safety != nil && e.to.safety.kind == missing, unheard: s.failed}
 	}
 	r.nearLimit = w.quirks.countsReleases && e.returns+1 >= lateDelivery
 	e.firstDeliveredAt = cmp.Or(e.firstDeliveredAt, w.now())
-	if e.group != "" && r.firstGroupAt == 0 {
-		r.firstGroupAt = math.MaxInt64
-		r.conn.socket.down.afterArrival(func() { r.firstGroupAt = w.now() })
+	if e.group != "" {
+		r.noteGrouped()
 	}
 	for earlier := e.previous; earlier != nil; earlier = earlier.previous {
 		if !earlier.left && earlier.holder != r {
@@ -185,10 +181,22 @@ func (w *world) noteDelivery(r *receiver, e *entry) {
 }
 
 const (
-	largestWindow = 256                     // messages that a Client holds at most by default
-	lateDelivery  = 16                      // from which on a Client takes the messages of a quorum queue one by one
-	catchUpTime   = 1500 * time.Millisecond // for which a Client that stops takes returned messages
+	largestWindow  = 256                     // messages that a Client holds at most by default
+	lateDelivery   = 16                      // from which on a Client takes the messages of a quorum queue one by one
+	catchUpTime    = 1500 * time.Millisecond // for which a Client that stops takes returned messages
+	catchUpSilence = 500 * time.Millisecond  // after which it takes the queue for empty
 )
+
+// noteGrouped keeps firstGroupAt for a grouped message that is sent to a receiver.
+func (r *receiver) noteGrouped() {
+	r.firstGroupAt = cmp.Or(r.firstGroupAt, math.MaxInt64)
+	r.conn.socket.down.afterArrival(func() {
+		if r.firstGroupAt == math.MaxInt64 || r.now()-r.lastGroupAt >= catchUpSilence {
+			r.firstGroupAt = r.now()
+		}
+		r.lastGroupAt = r.now()
+	})
+}
 
 // noteReturn notes a message that a receiver gives back.
 func (w *world) noteReturn(r *receiver, e *entry) {

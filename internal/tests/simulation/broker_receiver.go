@@ -24,7 +24,9 @@ type receiver struct {
 	nearLimit  bool              // its latest message was near the default limit of deliveries
 	sawRefusal bool              // of a commit with some of its messages
 
-	firstGroupAt time.Duration // when its first grouped message reached the Client; 0 if none was sent, MaxInt64 until it arrives
+	// firstGroupAt is when its first grouped message reached the Client, or the first after a catchUpSilence without one. It is
+	// 0 if none was sent, and MaxInt64 until one arrives.
+	firstGroupAt, lastGroupAt time.Duration
 }
 
 func (q *queue) addReceiver(c *connection, l *protocol.Link) *receiver {

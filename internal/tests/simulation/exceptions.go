@@ -42,10 +42,10 @@ const (
 	brokerHasNoGroups     exception = "docs/groups.md: The broker must also keep each group with one consumer"
 	groupGoesOn           exception = "docs/troubleshooting.md: The group goes on without that message"
 	lossReorders          exception = "docs/troubleshooting.md: The broker can redeliver messages behind later ones of their group"
-	sortReorders          exception = "workers_credit.go: The sort can itself reorder a group that arrived in order"
+	sortReorders          exception = "docs/troubleshooting.md: puts the messages with the highest delivery counts first, which can itself reorder a group"
 	tooManyReturned       exception = "docs/troubleshooting.md: can put returned messages behind any that were returned earlier"
-	limitPreventsCatchUp  exception = "internal/client/window/window.go: taking those messages could exhaust their delivery limit"
-	firstArrivesAtStop    exception = "docs/troubleshooting.md: if a consumer's first grouped message arrives while it stops"
+	limitPreventsCatchUp  exception = "docs/troubleshooting.md: from a message's 16th delivery on a quorum queue"
+	firstArrivesAtStop    exception = "docs/troubleshooting.md: if its messages reach an idle consumer while that stops"
 	outputsFollowDelivery exception = "docs/troubleshooting.md: After a rollback, the broker can redeliver in another order"
 
 	// Rule 5.
@@ -56,11 +56,10 @@ const (
 	setAsideFailsJob         exception = "docs/troubleshooting.md: On Broker-J, a rejected message may have stayed in the queue"
 
 	// Rule 6.
-	lastCopyFails          exception = "docs/troubleshooting.md: It can fail during a memory or disk alarm, on a slow or dropped connection, or without permission"
-	stopMissesLastDelivery exception = "docs/troubleshooting.md: on a slow or dropped connection"
-	lookUpIsRefused        exception = "client_safetycopy.go: refuse a look-up to a user who may not configure the source"
-	lastCopyIsUnheard      exception = "docs/troubleshooting.md: a process whose death the broker has not noticed yet"
-	copyIsSentAgain        exception = "client_deadletter.go: It sends again if that copy has failed, or if the broker has answered a later message"
+	lastCopyFails     exception = "docs/troubleshooting.md: It can fail during a memory or disk alarm, on a slow or dropped connection, or without permission"
+	lookUpIsRefused   exception = "client_safetycopy.go: refuse a look-up to a user who may not configure the source"
+	lastCopyIsUnheard exception = "docs/troubleshooting.md: a process whose death the broker has not noticed yet"
+	copyIsSentAgain   exception = "client_deadletter.go: It sends again if that copy has failed, or if the broker has answered a later message"
 )
 
 // allows returns applies, and notes an exception that applies.

@@ -440,13 +440,6 @@ func copyCases() []exceptionCase {
 			"the queue exists":                   last(func(b *books) { b.safety.kind = letters }),
 			"there was time to declare it again": func(b *books) { b.manager.until-- },
 		}},
-		{stopMissesLastDelivery, rabbitMQ(), func(b *books) {
-			lastOn(b, b.r)
-			b.m.lastDelivery.at -= inTransitLimit
-		}, drop, changes{
-			"the job has waited less": func(b *books) { b.m.lastDelivery.at++ },
-			"the message had arrived": func(b *books) { b.s.heard, b.m.lastDelivery.writtenBefore = 100, 99 },
-		}},
 		{lookUpIsRefused, rabbitMQ(), func(b *books) { b.in.keepsRejected, b.in.lookUpRefused = true, true }, copyOnce, changes{
 			"the look-up was answered":      func(b *books) { b.in.lookUpRefused = false },
 			"the consumer has NoSafetyCopy": func(b *books) { b.c.consumers[0].noSafetyCopy = true },

@@ -13,9 +13,6 @@ const (
 	// safetyCopyLimit is how long a Client waits at least for the broker to take a safety copy.
 	safetyCopyLimit = time.Second
 
-	// inTransitLimit is what the broker sees at least of the 100 ms for which a job that ends waits for messages in transit.
-	inTransitLimit = 95 * time.Millisecond
-
 	// redeclareLimit is how long a Client may go without its safety queue after a fault. It waits for the answer
 	// to a declaration, and does not declare again at once.
 	redeclareLimit = attachLimit + copyLimit
@@ -90,11 +87,9 @@ func (w *world) judgeLastCopy(m *message) {
 	if last == nil || m.hasLastCopy || !w.needsLastCopy(last.job.consumerPlan, m) {
 		return
 	}
-	closedBeforeArrival := m.dropped && last.socket.heard <= last.writtenBefore
 	switch {
 	case w.allows(lastCopyIsUnheard, last.unheard):
 	case w.allows(lastCopyFails, w.hindersCopy(last, w.queues[m.to.safety.name])):
-	case w.allows(stopMissesLastDelivery, closedBeforeArrival && w.now()-last.at >= inTransitLimit):
 	default:
 		w.fail(copiesAreRight, m, "%s has not copied %s in its last delivery, although nothing has hindered that", last.job.name, m.label)
 	}

@@ -29,7 +29,6 @@ type socket struct {
 	failed              bool // the Client can know that the connection is gone
 	disturbedUntil      time.Duration
 	failedAt, lastHeard time.Duration
-	heard               int // bytes of the frames that the broker has read
 }
 
 func (w *world) newSocket(c *client, name string) *socket {
@@ -50,7 +49,6 @@ func (s *socket) arriveAtBroker(b []byte) {
 		if f == nil {
 			return
 		}
-		s.heard += len(f)
 		s.traceFrame(s.name, "->", f)
 		s.far.receive(f)
 		s.passed(f)
