@@ -6,275 +6,22 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
+	"strconv"
 	"strings"
 	"time"
 
-	"github.com/amqpjms/amqpjms/internal/client/throttle"
 	"github.com/amqpjms/amqpjms/internal/client/transport"
 )
 
-// This file lists and replays dead letters. client_replay_brokers.go has what each broker needs for that.
-
-// DeadLetters calls visit for each letter in a dead-letter queue, in the queue's order, and leaves it there. The queue can be
-// a [ConsumeOptions.DeadLetter], a safety queue, or the broker's own. visit runs on the caller's goroutine, and may keep
-// the Letter. An error from visit ends the listing, and is returned.
-//
-// DeadLetters returns nil only if visit has seen every letter that no other consumer holds. It fails if the connection
-// is lost, because a new one would start over. On RabbitMQ 3 and Azure Service Bus, the error matches [ErrUnsupported],
-// so use the broker's own tools there, or a Consume whose handler calls Resend.
-//
-// Artemis and Broker-J are listed with a browser. The other brokers need more:
-//
-//   - ActiveMQ Classic needs permission to send to the queue, because only a marker shows where the queue ends. A call that
-//     fails can leave its markers to the next one. The listing fails if the letters exceed the broker's memory.
-//   - On RabbitMQ the call opens a second connection to look up the queue, and fails if the queue has another consumer.
-//   - A quorum queue deletes a message that returns too often. So the call replaces each letter with a copy, which needs
-//     permission to send to the queue. The copy has its user-id in the annotation x-opt-amqpjms-user-id. An interrupted call
-//     can duplicate one letter, and leaves those that it has seen at the end of the queue. From RabbitMQ 4.3 on, letters
-//     are replaced only after an interrupted call.
-//   - A copy would lose nested AMQP 0-9-1 headers. Before RabbitMQ 4.3, the listing of a quorum queue therefore stops with
-//     an error at a letter that may have them, or is too large or malformed. Each try counts toward that letter's delivery
-//     limit, so more tries can duplicate or delete it. Keep such letters in a classic queue.
-func (c *Client) DeadLetters(ctx context.Context, queue Destination, visit func(Letter) error) error {
-	if visit == nil {
-		return errNilHandler()
-	}
-	w := letterWalk{client: c, queue: queue, visit: visit}
-	return w.run(ctx)
-}
-
-// A letterWalk passes once over a dead-letter queue. It either visits the letters, or moves some of them.
-//
-// It reads its link itself, because a run (workers_run.go) retries, prefetches and reattaches, and each of those can cost a
-// letter a delivery. Its keeper has what differs between brokers.
-type letterWalk struct {
-	client *Client
-	queue  Destination
-	visit  func(Letter) error // or nil
-	replay *replay            // or nil
-
-	conn   *connection
-	link   *letterLink
-	keeper letterKeeper
-	began  time.Time
-	seen   int     // letters, apart from the walk's own messages
-	batch  []*move // chosen letters that have yet to be sent
-
-	visitErr error // it is returned as it is, unless the walk has failed too
-	failure  error // the first one that has let the walk go on
-}
-
-// A letterKeeper keeps letters in their queue during a walk, and knows where the queue ends.
-type letterKeeper interface {
-	// begin is called when the link is attached, before any letter is requested.
-	begin(context.Context, *letterWalk) error
-
-	// takeOwn settles or holds a message, and reports true, if it is no letter but something that a walk has sent.
-	takeOwn(context.Context, transport.Delivery, View) (bool, error)
-
-	// keep leaves a letter in the queue. After an error the walk ends at once.
-	keep(context.Context, transport.Delivery, View) error
-
-	// mustGoOn reports whether the letters would be out of order if the walk ended here.
-	mustGoOn() bool
-
-	// isAtEnd reports whether the walk has seen every letter, and must take no more.
-	isAtEnd() bool
-
-	// missing returns an error if the queue is known to have letters that the walk has not seen.
-	missing() error
-}
-
-// A holdingKeeper leaves letters unsettled until the walk ends. The other keepers embed it.
-type holdingKeeper struct{ *letterWalk }
-
-func (h *holdingKeeper) begin(_ context.Context, w *letterWalk) error {
-	h.letterWalk = w
-	return nil
-}
-
-func (h *holdingKeeper) keep(_ context.Context, d transport.Delivery, _ View) error {
-	h.link.hold(d)
-	return nil
-}
-
-func (*holdingKeeper) takeOwn(context.Context, transport.Delivery, View) (bool, error) {
-	return false, nil
-}
-func (*holdingKeeper) mustGoOn() bool { return false }
-func (*holdingKeeper) isAtEnd() bool  { return false }
-func (*holdingKeeper) missing() error { return nil }
-
-// chooseKeeper sets the keeper for the broker, and returns the consumer to attach.
-func (w *letterWalk) chooseKeeper() (Consumer, error) {
-	broker, from := &w.conn.peer, Consumer{Destination: w.queue}
-	switch name := w.conn.peer.plainName(w.queue); {
-	case w.queue.Kind != Queue || name == "" || !broker.namesOneQueue(name):
-		return from, invalid("dead-letter destination", w.queue.brief(), "want the name of one queue")
-	case broker.runsDrySilently():
-		w.keeper, from.Destination = &classicKeeper{}, exclusiveOnClassic(name)
-	case broker.describesQueues():
-		w.keeper = &rabbitKeeper{}
-	case broker.limitsDeliveries() && w.replay != nil:
-		w.keeper = &artemisKeeper{}
-	case broker.Browses:
-		w.keeper, from.Browse = &holdingKeeper{}, w.replay == nil
-	default:
-		return from, ErrUnsupported.because("the broker has no browser, and may delete a letter that is read and returned: " +
-			"use the broker's own tools, or Consume with a handler that calls Resend; RabbitMQ works from version 4 on")
-	}
-	return from, nil
-}
-
-func (w *letterWalk) run(ctx context.Context) error {
-	err := w.attach(ctx)
-	if err = cmp.Or(err, w.failure); err != nil {
-		err = fmt.Errorf("amqpjms: dead letters in %s: %w", quoteDestination(w.queue), asCause(err))
-	}
-	if w.visitErr != nil && err != nil && ctx.Err() == nil { // err may warn of harm to a letter
-		return fmt.Errorf("%w; also: %v", w.visitErr, asCause(err))
-	}
-	return cmp.Or(w.visitErr, err)
-}
-
-// attach calls pass with a link. It stops when ctx ends, the Client is closed, or the connection is lost.
-func (w *letterWalk) attach(ctx context.Context) (err error) {
-	c := w.client
-	if err := c.addWalk(); err != nil {
-		return err
-	}
-	defer c.consumers.Done()
-	running, stop := context.WithCancel(ctx)
-	defer stop()
-	defer context.AfterFunc(c.consuming, stop)()
-	defer func() {
-		if err != nil && ctx.Err() == nil {
-			err = w.explain(err)
-		}
-	}()
-
-	if w.conn, err = c.connection(running); err != nil {
-		return err
-	}
-	defer context.AfterFunc(w.conn.ctx, stop)()
-	from, err := w.chooseKeeper()
-	if err != nil {
-		return err
-	}
-	use := func(ctx context.Context, k *connection, from Consumer, r *clientReceiver) (done bool, _ error) {
-		if k != w.conn {
-			return true, errWalkLost
-		}
-		w.link = newLetterLink(k, from, r.transport)
-		defer w.link.releaseAll()
-		err := w.pass(ctx)
-		return true, cmp.Or(err, w.moveBatch(ctx))
-	}
-	return c.attachUntilDone(running, c.life, throttle.Consumer, from, &ConsumeOptions{}, func(error) {}, use)
-}
-
-const errWalkLost = reason("the connection was lost, and a new one would start over")
-
-// explain replaces an error that is only a symptom of a closed Client or a lost connection.
-func (w *letterWalk) explain(err error) error {
-	switch {
-	case w.client.consuming.Err() != nil:
-		return cmp.Or(context.Cause(w.client.life), errClientClosed)
-	case w.conn != nil && w.conn.lost() && !errors.Is(err, ErrOutcomeUnknown):
-		return fmt.Errorf("%w: %v", errWalkLost, asCause(w.conn.lossError()))
-	}
-	return err
-}
-
-// addWalk makes Close wait until a walk has returned its letters.
-func (c *Client) addWalk() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.consuming.Err() != nil {
-		return cmp.Or(context.Cause(c.life), errClientClosed)
-	}
-	c.consumers.Add(1)
-	return nil
-}
-
-// pass takes the queue's messages until the walk needs no more. It can leave a last batch.
-func (w *letterWalk) pass(ctx context.Context) error {
-	w.began = time.Now()
-	if err := w.keeper.begin(ctx, w); err != nil {
-		return err
-	}
-	for !w.keeper.isAtEnd() && (w.wantsMore() || w.keeper.mustGoOn()) {
-		expectsMore := w.keeper.missing() != nil || w.replay.hasMore()
-		d, err := w.link.next(ctx, expectsMore)
-		if err == errRanDry {
-			return w.keeper.missing()
-		}
-		if err != nil {
-			return err
-		}
-		l, err := w.take(ctx, d)
-		if err == nil && w.isBatchDue() {
-			err = w.moveBatch(ctx)
-		}
-		if err != nil || w.hasCaughtUp(l) {
-			return err
-		}
-	}
-	return nil
-}
-
-func (w *letterWalk) wantsMore() bool {
-	return w.visitErr == nil && (w.replay == nil || w.replay.hasMore())
-}
-
-// hasCaughtUp reports whether only new letters are arriving. Without this, a walk would not end while they keep coming.
-func (w *letterWalk) hasCaughtUp(l Letter) bool {
-	sent, _ := l.Timestamp()
-	isNew := l.Time.After(w.began) || sent > w.began.UnixMilli()
-	return isNew && w.link.followsEmpty && w.keeper.missing() == nil || w.replay.hasLookedEnough(w.seen)
-}
-
-// hasSeenTwice reports whether a walk has taken more new letters than the queue's old ones, which numbered n.
-func (w *letterWalk) hasSeenTwice(n int) bool { return w.seen > 2*n+lettersAhead }
-
-// take keeps one message, or adds it to the batch. It returns the zero Letter if the message is not a letter.
-func (w *letterWalk) take(ctx context.Context, d transport.Delivery) (Letter, error) {
-	v, err := w.conn.view(w.link.from, d) // a malformed letter is visited too, and has its bytes
-	if err == errAborted {
-		return Letter{}, nil
-	}
-	if isOwn, err := w.keeper.takeOwn(ctx, d, v); isOwn {
-		return Letter{}, err
-	}
-	w.seen++
-	l := w.conn.peer.letterOf(v, w.queue)
-	if d.Extent == transport.TooLarge {
-		w.failure = cmp.Or(w.failure, errUnlisted.mark(err))
-		return l, w.keeper.keep(ctx, d, v)
-	}
-	if to := w.replay.targetOf(l); !to.IsZero() {
-		w.batch = append(w.batch, &move{delivery: d, view: v, to: to})
-		return l, nil
-	}
-	if err := w.keeper.keep(ctx, d, v); err != nil { // first, so that a crash in visit costs no delivery
-		return l, err
-	}
-	if w.visit != nil && w.visitErr == nil {
-		w.visitErr = w.visit(l)
-	}
-	return l, nil
-}
-
-// errUnlisted marks the error of a listing that has shown what it can, so that a replay may move those letters.
-const errUnlisted = reason("some letters are out of reach")
+// This file replays and drops dead letters. It plans during a listing, and carries the plan out in a second walk.
 
 // Replay sends dead letters to a queue again, and removes them from their dead-letter queue. It first lists that queue as
 // [Client.DeadLetters] does, and calls choose once for each letter. It then moves each letter to the queue that choose
 // has returned, and leaves those for which that is zero. Letters that arrive after the listing stay, so Replay ends even
 // if the service refuses them again. It returns how many letters it has moved, even with an error.
 //
-// If choose is nil, each letter with an Origin returns there. The exception is a safety copy from a quorum queue's last
-// delivery, whose Reason ends in "which may have succeeded". It stays, because a replay could repeat finished work.
+// If choose is nil, each letter without a [Letter.Caution] returns to its Origin. If other letters stay, Replay then returns an
+// error with their number and the first Caution. A choose of your own overrides a Caution.
 // To enforce a deadline on replayed messages, have the sender put it in a property, and check that in choose.
 //
 // Replay moves nothing if choose returns a topic, an exchange, a wildcard, a list, the dead-letter queue itself, or a queue
@@ -284,12 +31,18 @@ const errUnlisted = reason("some letters are out of reach")
 //
 // Artemis drops a letter that is replayed to a subscription (a multicast queue), and after a divert, its own letter can
 // have one as its Origin. It also drops a letter for ADDRESS::QUEUE if the address is wrong. Replay asks the broker, and
-// then moves nothing, but only if the user may manage the broker.
+// then moves nothing, or with a nil choose only the other letters. It can ask only if the user may manage the broker.
+//
+// Without its jms transformer, ActiveMQ Classic would give an OpenWire consumer a copy as encoded AMQP. So a letter that
+// came from another protocol stays, whatever choose returns, if it has expired or has failed in an OpenWire consumer. The
+// error then matches [ErrUnsupported].
 //
 // A letter moves as by [Client.Resend], so it keeps its id, and loses its user-id on RabbitMQ and Broker-J, and any nested
-// AMQP 0-9-1 headers. It also loses its expiration, its DeadLetter properties, and the property "retries", in which the
-// manual's recipes count attempts. A letter is removed only after its new queue has accepted it. So a crash or a lost
-// connection loses none, but can leave moved letters in both queues. Replay sends up to 16 letters before it waits for the
+// AMQP 0-9-1 headers. It also loses its expiration and its DeadLetter properties. [View.Destination] returns its new queue,
+// or the topic from which it first came to that queue, by an exchange of RabbitMQ or a virtual topic of Classic.
+//
+// A letter is removed only after its new queue has accepted it. So a crash or a lost
+// connection loses none, but can leave moved letters in both queues. Replay sends up to 64 letters before it waits for the
 // broker, so a lost connection can duplicate that many. It sends one at a time on ActiveMQ Classic, which could reorder
 // them, and from a quorum queue, where a lost connection would count toward the delivery limit of each. If ctx ends,
 // Replay waits up to 5 s more for the letters in flight, so that they are not duplicated.
@@ -299,71 +52,154 @@ const errUnlisted = reason("some letters are out of reach")
 //
 // A broker's own replay operation, retryMessages, skips the copies that a Client has sent to DeadLetter.
 func (c *Client) Replay(ctx context.Context, queue Destination, choose func(Letter) Destination) (replayed int, err error) {
-	if choose == nil {
-		choose = originUnlessDone
-	}
-	r := replay{client: c, seed: maphash.MakeSeed(), plan: map[uint64][]Destination{}, targets: map[Destination]bool{}}
-	listErr := c.DeadLetters(ctx, queue, func(l Letter) error { return r.add(l, choose(l), queue) })
-	if r.chosen == 0 || listErr != nil && !errors.Is(listErr, errUnlisted) {
+	r := newReplay(c, queue)
+	listErr := r.list(ctx, func(l Letter) (to Destination, _ error) {
+		switch {
+		case choose != nil:
+			to = choose(l)
+		case l.Caution == "":
+			to = l.Origin
+		default:
+			r.leave(1, l.Caution)
+		}
+		if to.IsZero() {
+			return to, nil
+		}
+		err := l.checkTarget(to, queue)
+		if err != nil && choose == nil {
+			r.leave(1, asCause(err).Error())
+			return Destination{}, nil
+		}
+		return to, err
+	})
+	if !isUsable(listErr) {
 		return 0, listErr
 	}
-	if err := r.checkAddresses(ctx); err != nil {
+	if err := r.checkAddresses(ctx, choose == nil); err != nil {
 		return 0, err
 	}
-	w := letterWalk{client: c, queue: queue, replay: &r}
-	walkErr := w.run(ctx)
-	if r.moved == r.chosen && errors.Is(walkErr, errUnlisted) { // it has found all that it looked for
-		walkErr = nil
+	err = r.carryOut(ctx, "replayed", listErr)
+	if r.left > 0 {
+		err = errors.Join(err, fmt.Errorf("amqpjms: replayed %d of the %d letters in %s, and left %d with a caution; the first: %s",
+			r.removed, r.listed, quoteDestination(queue), r.left, r.caution))
 	}
-	if errors.Is(r.failure, ErrNotSent) && ctx.Err() == nil { // the walk has canceled the send
-		r.failure = w.explain(r.failure)
-	}
-	err = cmp.Or(walkErr, r.failure, r.refusal)
-	if errors.Is(r.failure, ErrOutcomeUnknown) { // it says that a letter may be in both queues
-		err = r.failure
-	}
-	switch {
-	case r.moved == r.chosen:
-		return r.moved, cmp.Or(err, listErr)
-	case err == nil:
-		err = errors.New("the others are gone or out of reach: another consumer may have them, " +
-			"or the broker cannot pass over so many letters, so that earlier ones must be moved first")
-	}
-	return r.moved, fmt.Errorf("amqpjms: replayed %d of the %d chosen letters: %w", r.moved, r.chosen, asCause(err))
+	return r.removed, err
 }
 
-func originUnlessDone(l Letter) Destination {
-	if l.Reason == lastDeliveryReason {
-		return Destination{}
+// DropLetters deletes letters from a dead-letter queue for good. It first lists that queue as [Client.DeadLetters] does, and
+// calls choose once for each letter. It then deletes the letters for which choose has returned true. Letters that arrive
+// after the listing stay. It returns how many letters it has deleted, even with an error. If the connection was lost, some
+// of those may still be in the queue.
+//
+// DropLetters deletes nothing if choose is nil, or returns true for more than limit letters. Nothing shows whether a queue
+// holds dead letters or work, so count the letters first, and pass that number.
+//
+// It holds the letters that stay as [Client.Replay] does.
+func (c *Client) DropLetters(ctx context.Context, queue Destination, limit int, choose func(Letter) bool) (dropped int, err error) {
+	switch {
+	case choose == nil:
+		return 0, invalid("choice of letters", "nil", "want a function that returns true for each letter to delete")
+	case limit < 0:
+		return 0, invalid("limit", strconv.Itoa(limit), "negative")
 	}
-	return l.Origin
+	r := newReplay(c, queue)
+	r.drops = true
+	listErr := r.list(ctx, func(l Letter) (Destination, error) {
+		if choose(l) {
+			return queue, nil
+		}
+		return Destination{}, nil
+	})
+	switch {
+	case !isUsable(listErr):
+		return 0, listErr
+	case r.chosen > limit:
+		return 0, fmt.Errorf("amqpjms: dropped nothing, because %d of the %d letters in %s are chosen, and the limit is %d",
+			r.chosen, r.listed, quoteDestination(queue), limit)
+	}
+	err = r.carryOut(ctx, "dropped", listErr)
+	return r.removed, err
 }
 
 // A replay holds the plan that a listing has made, and carries it out in a second walk. The plan has only a hash of each
 // letter, so it is small. A letter that fails again is not in the plan.
 type replay struct {
-	client  *Client
-	seed    maphash.Seed
-	plan    map[uint64][]Destination // one for each of the letters with that hash, in order
-	targets map[Destination]bool
+	client *Client
+	queue  Destination
+	drops  bool // the chosen letters are deleted, and their targets only show that they are chosen
 
-	listed, chosen, tried, moved int
+	seed         maphash.Seed
+	plan         map[uint64][]Destination // one for each of the letters with that hash, in order; zero if it stays
+	targets      map[Destination]int      // how many letters each is to get
+	convertsBack bool                     // see letterWalk
+
+	listed, chosen, tried, removed int
+
+	left    int    // letters that stay for a caution
+	caution string // the first
 
 	refusal error // the first one, after which the other letters may fare better
 	failure error // it ends the replay
 }
 
-// add plans to move a letter, or to leave it if to is zero. Otherwise it could take the place of a chosen one with its hash.
-func (r *replay) add(l Letter, to, dead Destination) error {
-	r.listed++
-	key := l.hash(r.seed)
-	r.plan[key] = append(r.plan[key], to)
-	if to.IsZero() {
-		return nil
+func newReplay(c *Client, queue Destination) *replay {
+	return &replay{client: c, queue: queue, seed: maphash.MakeSeed(), plan: map[uint64][]Destination{}, targets: map[Destination]int{}}
+}
+
+// list makes the plan. That has the letters that stay too, or they could take the place of chosen ones with the same hash.
+func (r *replay) list(ctx context.Context, choose func(Letter) (Destination, error)) error {
+	w := letterWalk{client: r.client, queue: r.queue, visit: func(l Letter) error {
+		key := l.hash(r.seed)
+		to, err := choose(l)
+		r.listed++
+		r.plan[key] = append(r.plan[key], to)
+		if !to.IsZero() {
+			r.chosen++
+			r.targets[to]++
+		}
+		return err
+	}}
+	err := w.run(ctx)
+	r.convertsBack = w.convertsBack
+	return err
+}
+
+// isUsable reports whether the letters of a listing that has ended with err may be removed.
+func isUsable(err error) bool { return err == nil || errors.Is(err, errUnlisted) }
+
+// leave counts n letters that stay although no choose has said so.
+func (r *replay) leave(n int, caution string) {
+	r.left, r.caution = r.left+n, cmp.Or(r.caution, caution)
+}
+
+// carryOut removes the chosen letters. verb says in an error what became of them.
+func (r *replay) carryOut(ctx context.Context, verb string, listErr error) error {
+	if r.chosen == 0 {
+		return listErr
 	}
-	r.chosen++
-	r.targets[to] = true
-	return l.checkTarget(to, dead)
+	w := letterWalk{client: r.client, queue: r.queue, replay: r}
+	walkErr := w.run(ctx)
+	if r.removed == r.chosen && errors.Is(walkErr, errUnlisted) { // it has found all that it looked for
+		walkErr = nil
+	}
+	if errors.Is(r.failure, ErrNotSent) && ctx.Err() == nil { // the walk has canceled the send
+		r.failure = w.explain(r.failure)
+	}
+	err := cmp.Or(walkErr, r.failure, r.refusal)
+	if errors.Is(r.failure, ErrOutcomeUnknown) { // it says that a letter may be in both queues
+		err = r.failure
+	}
+	switch {
+	case err != nil:
+	case r.removed < r.chosen:
+		err = errors.New("the others are gone or out of reach: another consumer may have them, " +
+			"or the broker cannot pass over so many letters, so that earlier ones must be removed first")
+	case listErr == nil:
+		return nil
+	default:
+		err = listErr
+	}
+	return fmt.Errorf("amqpjms: %s %d of the %d chosen letters: %w", verb, r.removed, r.chosen, asCause(err))
 }
 
 // checkTarget returns an error if a replay to a destination would loop, or could miss the letter's consumer.
@@ -387,15 +223,25 @@ func (l Letter) checkTarget(to, dead Destination) error {
 	return nil
 }
 
-// checkAddresses returns an error if Artemis says that it would accept the letters for some queue, and drop them.
-func (r *replay) checkAddresses(ctx context.Context) error {
+// checkAddresses returns an error if Artemis says that it would accept the letters for some queue, and drop them. In a
+// default replay, it takes those letters out of the plan instead.
+func (r *replay) checkAddresses(ctx context.Context, isDefault bool) error {
+	if r.chosen == 0 {
+		return nil
+	}
 	k, err := r.client.connection(ctx)
 	if err != nil || !k.peer.routesByAddress() || !k.isIdentified() {
 		return err
 	}
-	for to := range r.targets {
-		if err := k.checkArtemisQueue(to); err != nil || ctx.Err() != nil {
+	for to, n := range r.targets {
+		err := k.checkArtemisQueue(to)
+		if err != nil && !isDefault || ctx.Err() != nil {
 			return cmp.Or(err, ctx.Err())
+		}
+		if err != nil {
+			r.chosen -= n
+			r.leave(n, asCause(err).Error())
+			delete(r.targets, to)
 		}
 		if k.management.isSilent() { // only the next replay asks again
 			break
@@ -435,9 +281,10 @@ func (r *replay) targetOf(l Letter) Destination {
 		return Destination{}
 	}
 	r.plan[key] = targets[1:]
-	if !targets[0].IsZero() {
-		r.tried++
+	if r.targets[targets[0]] == 0 {
+		return Destination{}
 	}
+	r.tried++
 	return targets[0]
 }
 
@@ -446,7 +293,7 @@ func (r *replay) targetOf(l Letter) Destination {
 // duplicates, and a lost link costs no more letters a delivery than it would without batches.
 type move struct {
 	delivery transport.Delivery
-	view     View
+	letter   Letter
 	to       Destination
 	arrived  bool // the new queue has accepted the copy
 }
@@ -470,7 +317,7 @@ func (w *letterWalk) moveBatch(ctx context.Context) (err error) {
 		if m.arrived {
 			err = cmp.Or(err, w.link.accept(m.delivery))
 		} else {
-			err = cmp.Or(err, w.keeper.keep(ctx, m.delivery, m.view))
+			err = cmp.Or(err, w.keeper.keep(ctx, m.delivery, m.letter.View))
 		}
 	}
 	return err
@@ -500,7 +347,7 @@ func (r *replay) transfer(ctx context.Context, k *connection, to Destination, mo
 	}
 	var buffer []byte
 	encode := func(i int) (_ []byte, err error) {
-		buffer, err = moves[i].appendCopy(ctx, k, buffer[:0])
+		buffer, err = r.appendCopy(ctx, k, buffer[:0], moves[i])
 		return buffer, err
 	}
 	rest, stop = moves, verdict{fate: fateSent}
@@ -523,19 +370,22 @@ func (r *replay) transfer(ctx context.Context, k *connection, to Destination, mo
 	return rest, stop
 }
 
-// appendCopy appends the letter's copy to dst, and checks it as [Client.Resend] does.
-func (m *move) appendCopy(ctx context.Context, k *connection, dst []byte) ([]byte, error) {
-	r, err := newResend(m.to, m.view, &ResendOptions{NoExpiration: true, Properties: []Entry{
-		{Name: propertyDeadLetterReason}, {Name: propertyDeadLetterSource}, {Name: propertyDeadLetterKind}, {Name: propertyDeadLetterTime},
-		{Name: propertyDeadLetterSentTo}, {Name: propertyClassicCause}, {Name: "retries"},
-	}}, time.Now())
+// appendCopy appends a letter's copy to dst, and checks it as [Client.Resend] does. It refuses a copy that is known to be
+// unreadable, whoever has chosen the queue.
+func (r *replay) appendCopy(ctx context.Context, k *connection, dst []byte, m *move) ([]byte, error) {
+	if m.letter.needsConversion() && !r.convertsBack {
+		return dst, ErrUnsupported.because("the letter came from another protocol, and an OpenWire consumer would get its copy as encoded AMQP: " +
+			"use the broker's own retry, or a connector with the jms transformer")
+	}
+	again, err := newResend(m.letter.shownAt(m.to), m.letter.View, &ResendOptions{NoExpiration: true, Properties: removalOfNotes()}, time.Now())
 	if err != nil {
 		return dst, err
 	}
-	o, err := k.composeResend(ctx, dst, &r)
+	o, err := k.composeResend(ctx, dst, &again)
 	if err != nil {
 		return dst, err
 	}
+	o.sending.to = m.to
 	return o.encoded, k.check(ctx, o.encoded[len(dst):], o.sending)
 }
 
@@ -544,148 +394,10 @@ func (r *replay) conclude(ctx context.Context, m *move, v verdict) {
 	switch err := r.client.record(m.to, v); {
 	case err == nil:
 		m.arrived = true
-		r.moved++
+		r.removed++
 	case errors.Is(err, ErrNotSent) && ctx.Err() == nil:
 		r.refusal = cmp.Or(r.refusal, err)
 	case !errors.Is(r.failure, ErrOutcomeUnknown): // which must be reported, as a letter may be in both queues
 		r.failure = err
 	}
-}
-
-const (
-	// A walk requests at most this many letters at a time, and fewer if they would exceed lettersAheadSize. The comment of
-	// Client.Replay gives the number.
-	lettersAhead     = 16
-	lettersAheadSize = 2 << 20
-
-	// pauseForMissing replaces pauseBetweenDrains if the queue should have more letters, as the broker may be reading its store.
-	pauseForMissing = 2 * time.Second
-
-	errRanDry = reason("the broker has no more messages for the link")
-)
-
-// A letterLink receives the messages of a letterWalk. Only the walk's goroutine uses it.
-type letterLink struct {
-	conn      *connection
-	from      Consumer
-	transport *transport.Link
-
-	ahead        int // the most letters to request at a time
-	largest      int // the size of the largest letter so far
-	taken        int64
-	draining     bool // no credit may be issued until the drain has ended
-	followsEmpty bool // the broker had no message just before the last one
-
-	held []*transport.Delivery // unsettled, and without their bytes
-}
-
-func newLetterLink(k *connection, from Consumer, link *transport.Link) *letterLink {
-	return &letterLink{conn: k, from: from, transport: link, ahead: lettersAhead}
-}
-
-// next returns the next message. It returns errRanDry after two empty answers to a drain, as an emptyWatch does. It
-// requests messages only when it has none, so with l.ahead of 1, no letter leaves the queue before the walk asks for it.
-func (l *letterLink) next(ctx context.Context, expectsMore bool) (transport.Delivery, error) {
-	watch := dryWatch{pause: pauseBetweenDrains, lastSign: time.Now()}
-	if expectsMore {
-		watch.pause = pauseForMissing
-	}
-	for ctx.Err() == nil {
-		l.request()
-		waiting, cancel := context.WithTimeout(ctx, idleBeforeDrain)
-		d, err := l.transport.Receive(waiting)
-		cancel()
-		if err == nil {
-			l.taken++
-			l.largest, l.followsEmpty = max(l.largest, len(d.Encoded)), !watch.firstEmpty.IsZero()
-			return d, nil
-		}
-		if err == context.DeadlineExceeded {
-			err = l.drain(&watch)
-		}
-		if err != nil {
-			return d, err
-		}
-	}
-	return transport.Delivery{}, ctx.Err()
-}
-
-// A dryWatch is the state of one wait for a message.
-type dryWatch struct {
-	pause      time.Duration // between the two drains
-	lastSign   time.Time     // when a drain was sent, or a message was arriving
-	firstEmpty time.Time     // of the first empty answer, or zero
-	isFinal    bool          // the second drain is under way; it leaves the link without credit
-}
-
-// drain sends a drain if one is due, or reads its answer.
-func (l *letterLink) drain(w *dryWatch) error {
-	answered, empty := l.transport.Drained()
-	switch arriving, _ := l.transport.Arriving(l.taken); {
-	case arriving:
-		w.lastSign = time.Now()
-	case !l.draining && time.Since(w.firstEmpty) >= w.pause:
-		w.isFinal, w.lastSign = !w.firstEmpty.IsZero(), time.Now()
-		l.draining = l.transport.Drain(l.taken, w.isFinal)
-	case !l.draining:
-	case !answered && time.Since(w.lastSign) >= drainAnswerTimeout:
-		return fmt.Errorf("the broker did not say within %v whether it has more letters", drainAnswerTimeout)
-	case empty && w.isFinal:
-		return errRanDry
-	case empty:
-		l.draining, w.firstEmpty = false, time.Now()
-	case answered:
-		l.draining = false
-	}
-	return nil
-}
-
-// hasCredit reports whether the link has requested messages that the walk has yet to take.
-func (l *letterLink) hasCredit() bool { return l.transport.Granted() > l.taken }
-
-// request issues credit once the last is used up. Topping it up earlier would make Classic miscount it.
-func (l *letterLink) request() {
-	if l.hasCredit() {
-		return
-	}
-	if _, empty := l.transport.Drained(); l.draining && empty { // the final drain has taken the credit
-		return
-	}
-	l.draining = false // a drain gets no answer if messages use up its credit
-	n := 1
-	if l.largest > 0 {
-		n = max(min(l.ahead, lettersAheadSize/l.largest), 1)
-	}
-	l.transport.IssueCredit(uint32(n))
-}
-
-// accept removes a message from the queue.
-func (l *letterLink) accept(d transport.Delivery) error {
-	return l.transport.Settle(l.conn.ctx, Accepted.state(), &d)
-}
-
-// hold leaves a message unsettled, so that the broker neither removes it nor delivers it again.
-func (l *letterLink) hold(d transport.Delivery) {
-	if !l.from.Browse {
-		d.Encoded = nil
-		l.held = append(l.held, &d)
-	}
-}
-
-// releaseAll returns the held and the unread messages to the queue. If that fails, the end of the link returns them, but
-// brokers count that as a failed delivery. Classic does not count a detach, so there the letters are left to it.
-func (l *letterLink) releaseAll() {
-	if l.from.Browse || l.conn.peer.stallsOnManyReleases() && l.conn.isIdentified() {
-		return
-	}
-	if l.hasCredit() { // or the released messages would come back
-		drainWithin(l.conn.ctx, drainLimit, l.transport.WithdrawCredit)
-	}
-	for d, ok := l.transport.Poll(); ok; d, ok = l.transport.Poll() {
-		l.hold(d)
-	}
-	l.transport.ReleaseAll(l.held)
-	settling, stop := context.WithTimeout(l.conn.ctx, leaveLimit)
-	defer stop()
-	_ = l.transport.Settle(settling, Released.state(), l.held...) // it waits for an oversized letter that is still arriving
 }

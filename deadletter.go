@@ -17,20 +17,22 @@ const (
 	propertyDeadLetterSentTo = "DeadLetterOriginalDestination"
 	propertyDeadLetterKind   = "DeadLetterSourceKind"
 	propertyDeadLetterTime   = "DeadLetterTime"
+	propertyDeadLetterKey    = "DeadLetterLastValueKey"
 )
 
 // AppendDeadLetter appends to dst the dead letter for the encoded message msg, as a Client sends it to
 // [ConsumeOptions.DeadLetter]. c has the message's source, and the Peer of both that source and the dead-letter queue to.
 // That queue must not be the source, or the letter loops. [docs/resending.md] shows how to use the call with go-amqp.
 //
-// The letter has no expiration, delay, schedule or delivery count. It also loses what [View.AppendResend] removes, and
-// Artemis's last-value key. It has the mode that [Client.Resend] gives a copy, and gains these properties:
+// The letter has no expiration, delay, schedule or delivery count. It also loses what [View.AppendResend] removes.
+// It has the mode that [Client.Resend] gives a copy, and gains these properties:
 //
 //	DeadLetterReason               up to 400 bytes of the reason's first paragraph, or "unknown" for nil
 //	DeadLetterSource               the name of c's Destination
 //	DeadLetterSourceKind           that Destination's kind, such as "queue" or "topic"
 //	DeadLetterTime                 now, as a long of milliseconds since 1970
 //	DeadLetterOriginalDestination  the name that the message was sent to, if that differs and the letter has room
+//	DeadLetterLastValueKey         on Artemis, the key _AMQ_LVQ_NAME, which is removed so that no letter replaces another
 //
 // The kind is omitted for a queue of Artemis that a replay might not reach by that name; see [Letter.Origin].
 // For ActiveMQ Classic, the reason has a question mark in place of U+0000 and of each character above U+FFFF, such as an emoji.
@@ -80,6 +82,8 @@ type letterhead struct {
 	form   letterForm
 	now    time.Time
 	mode   DeliveryMode // unless it is ModeUnset, it replaces the usual mode of a copy
+
+	ownsAddress bool // Artemis has confirmed that the source is a queue on the address of its own name
 }
 
 // A letterForm says which notes a dead letter has. Each form is shorter than the one before. The source and its kind
@@ -112,7 +116,8 @@ func (l *letterhead) appendCopy(dst, original []byte) ([]byte, error) {
 	from := reception{peer: l.from.Peer, nodeDefault: l.from.NodeDefault}
 	d := from.draft(&m, asDeadLetter, &l.from.Peer, l.now)
 	d.mode = l.mode
-	return d.appendCopy(dst, &additions{to: l.to, properties: l.notes(l.from.ViewRaw(&m, l.now).replayKind())})
+	v := l.from.ViewRaw(&m, l.now)
+	return d.appendCopy(dst, &additions{to: l.to, properties: l.notes(v.replayKind(l.ownsAddress), v.lastValueKey())})
 }
 
 // appendWrapped appends a new message with the notes, whose data body is the whole original. It notes no kind, and so has
@@ -125,12 +130,12 @@ func (l *letterhead) appendWrapped(dst, original []byte) ([]byte, error) {
 	if mayOverwrite(dst, original) {
 		dst = slices.Clip(dst) // so that Append allocates
 	}
-	notes := slices.DeleteFunc(l.notes(UnknownKind), func(e Entry) bool { return e.Value == nil || e.Name == propertyDeadLetterSentTo })
+	notes := slices.DeleteFunc(l.notes(UnknownKind, ""), func(e Entry) bool { return e.Value == nil || e.Name == propertyDeadLetterSentTo })
 	return Editor{}.Append(dst, s, &Message{Body: BytesBody(original), Properties: notes})
 }
 
 // notes returns the properties that a letter gains. An omitted note has no value, so it removes that of an earlier letter.
-func (l *letterhead) notes(kind DestinationKind) []Entry {
+func (l *letterhead) notes(kind DestinationKind, lastValueKey string) []Entry {
 	note := func(name string, value any, isWanted bool) Entry {
 		if !isWanted {
 			value = nil
@@ -144,12 +149,25 @@ func (l *letterhead) notes(kind DestinationKind) []Entry {
 		note(propertyDeadLetterKind, kind.String(), l.form <= withSourceOnly && kind != UnknownKind),
 		note(propertyDeadLetterTime, l.now.UnixMilli(), l.form == withAllNotes),
 		note(propertyDeadLetterSentTo, l.sentTo, l.form == withAllNotes && l.sentTo != ""),
+		note(propertyDeadLetterKey, lastValueKey, l.form <= withSourceOnly && lastValueKey != ""),
+		{Name: propertyClassicCause}, // it would look like a later failure; see Letter.disagreesWith
 	}
+}
+
+// removalOfNotes returns entries that remove the properties that say where and why a message has failed.
+func removalOfNotes() []Entry { return (&letterhead{form: withoutNotes}).notes(UnknownKind, "") }
+
+// lastValueKey returns the key by which a last-value queue of Artemis would replace the message, or "".
+func (v View) lastValueKey() string {
+	if v.from().peer.Product != productArtemis {
+		return ""
+	}
+	return textOf(v.ApplicationProperty(propertyLastValue))
 }
 
 // replayKind returns the kind of the consumer's destination, for a message's dead letter. It returns UnknownKind for a
 // queue that a replay could miss. Artemis silently drops a replay to a subscription, or to a queue of another address.
-func (v View) replayKind() DestinationKind {
+func (v View) replayKind(ownsAddress bool) DestinationKind {
 	peer, source := &v.from().peer, v.from().destination
 	switch {
 	case source.Kind != Queue:
@@ -159,16 +177,22 @@ func (v View) replayKind() DestinationKind {
 	case !peer.routesByAddress():
 		return Queue
 	}
-	field, _ := v.text(FieldTo)
 	to, err := v.Destination()
 	isQualified := strings.Contains(source.written(), "::")
 	switch {
 	case err == nil && to.Kind.IsTopic() && isQualified: // a subscription
 		return Topic
-	case err != nil, to.Kind.IsTopic(), !isQualified && (field.v == "" || v.otherName() != ""):
+	case err != nil, to.Kind.IsTopic(), !isQualified && v.otherName() != "", v.hidesAddress() && !ownsAddress:
 		return UnknownKind
 	}
 	return Queue
+}
+
+// hidesAddress reports whether neither a message nor its consumer shows the address of its queue on Artemis.
+func (v View) hidesAddress() bool {
+	source := v.from().destination
+	field, _ := v.text(FieldTo)
+	return v.from().peer.routesByAddress() && source.Kind == Queue && field.v == "" && !strings.Contains(source.written(), "::")
 }
 
 // roomForSentTo is the most that a message can have besides its body, if its letter is to say where it was sent. Brokers
@@ -231,20 +255,31 @@ type Letter struct {
 
 	// Origin is the queue that the message came from. It is zero unless that is known to be one queue, which a replay
 	// would reach. So it is zero for a subscriber's letter, for a DeadLetter copy from a wildcard or list, and for a
-	// letter that does not note the kind of its source, for example because it wraps an unreadable message.
+	// letter that does not note the kind of its source, for example because it wraps an unreadable message. It is also zero
+	// if a Client's notes name one queue and the broker's another, because either may be where it failed last.
 	//
 	// On RabbitMQ, a letter that notes neither the kind nor the time is a queue's. On Artemis, Origin is zero if the
-	// consumer's queue may belong to another address, because the message was sent to another name or does not say where
-	// it was sent. A message in ActiveMQ.DLQ shows no origin if it came from OpenWire, or if the broker has the jms
-	// transformer; to record the origin, give your consumers a DeadLetter.
+	// consumer's queue may belong to another address. That is so if the message was sent to another name. It is also so if the
+	// message does not say where it was sent, unless the consumer's user may manage the broker, and so could ask. A message in
+	// ActiveMQ.DLQ shows no origin if it came from OpenWire, or if the broker has the jms transformer; to record the origin,
+	// give your consumers a DeadLetter.
 	Origin Destination
+
+	// Caution says why [Client.Replay] leaves the letter in its queue by default, and what you can do. It is "" if the letter
+	// has an Origin, and nothing shows that a replay would deliver a different message there, or repeat finished work.
+	// The text is for people, and may change.
+	Caution string
 
 	Source string    // the name of the queue, topic or subscription that it came from, or "" if that is unknown
 	Reason string    // why it failed, or ""; Artemis, Classic and Broker-J rarely note that in their own letters
 	Time   time.Time // when it failed, or zero; Artemis, Classic and Broker-J rarely note that either
 
-	topic string // the name of its topic, if it is known to be a subscriber's
+	topic  string      // the name of its topic, if it is known to be a subscriber's
+	sentTo Destination // where the failed message was sent, as far as the letter says
 }
+
+// lastDeliveryReason is the reason of a safety copy that was made before its message was handled.
+const lastDeliveryReason = "copied at the last delivery that a default quorum queue allows, which may have succeeded"
 
 const propertyClassicCause = "dlqDeliveryFailureCause"
 
@@ -269,14 +304,23 @@ func (p *Peer) letterOf(v View, dead Destination) Letter {
 	l := Letter{View: v}
 	var kind DestinationKind
 	switch {
-	case textOf(v.ApplicationProperty(propertyDeadLetterSource)) != "":
-		kind = l.readClientNotes(p)
 	case p.isRabbitMQ():
 		kind = l.readRabbitNotes()
 	case p.Product == productArtemis:
 		kind = l.readArtemisNotes()
 	default:
 		kind = l.readDestination(p, dead)
+	}
+	if field, _ := v.text(FieldTo); field.v != "" {
+		l.sentTo, _ = v.Destination()
+	}
+	if textOf(v.ApplicationProperty(propertyDeadLetterSource)) != "" {
+		brokers := l
+		kind = l.readClientNotes(p)
+		if l.disagreesWith(&brokers, dead) {
+			l.Caution = "it failed in " + quote(l.Source) + ", but the broker has moved it from another queue since then: name the queue that should get it"
+			return l
+		}
 	}
 	switch name := p.plainName(kind.Named(l.Source)); {
 	case name == "":
@@ -285,7 +329,92 @@ func (p *Peer) letterOf(v View, dead Destination) Letter {
 	case kind == Queue && name != p.plainName(dead) && p.namesOneQueue(name):
 		l.Origin = Queue.Named(name)
 	}
+	l.Caution = l.caution()
 	return l
+}
+
+// disagreesWith reports whether the broker has moved a Client's letter from another queue than its source. The message may
+// have failed there too, or an operator may only have moved the letter, and nothing shows which. brokers is the same letter,
+// as the broker's notes describe it.
+func (l *Letter) disagreesWith(brokers *Letter, dead Destination) bool {
+	p := &l.from().peer
+	queue := func(name string) string { return p.withoutAddress(p.plainName(Queue.Named(name))) }
+	switch {
+	case brokers.Source == "": // Classic can note a cause without a queue
+		return l.ApplicationProperty(propertyClassicCause).Exists()
+	case queue(brokers.Source) == queue(l.Source):
+		return false
+	case !p.isRabbitMQ():
+		return true
+	case !l.Annotation(annotationLastDeathReason).Exists(): // the Client has removed it, so the other notes are older
+		return false
+	}
+	// A stored letter can have that note from a waiting queue before its source. RabbitMQ never changes the field to.
+	isWhereSent := p.plainName(brokers.sentTo) == p.plainName(dead)
+	return !isWhereSent || !l.Time.IsZero() && brokers.Time.After(l.Time)
+}
+
+// caution has the rule for a default replay: it moves a letter only if it knows where the letter failed, and can deliver
+// the same message there.
+func (l *Letter) caution() string {
+	peer := &l.from().peer
+	switch {
+	case l.topic != "":
+		return "it was sent to a topic, which would deliver it to every subscriber: name a queue that your service consumes"
+	case l.Source == "" && peer.Product == productActiveMQ:
+		return "Classic does not say in which queue it failed: use the broker's own retry, or name that queue if its consumers use AMQP"
+	case l.Origin.IsZero():
+		return "its notes do not show a queue that a replay would reach: name the queue in which it failed"
+	case l.Reason == lastDeliveryReason:
+		return "its message may have succeeded: check that, and then choose the letter or drop it"
+	case l.ApplicationProperty(propertyDeadLetterKey).Exists():
+		return "it has lost its last-value key, so no newer value would replace it: send the current value instead, and drop the letter"
+	case l.lastValueKey() != "":
+		return "it has a last-value key, so it could replace a newer value: choose it if there is none, or drop it"
+	case peer.isRabbitMQ() && l.raw.mayHideHeaders() && !l.Annotation(annotationWalk).Exists():
+		return "it may come from AMQP 0-9-1, and a copy would lose any header that is a table or an array: choose it if its consumer needs none, or use a shovel"
+	case l.isCoreRequest():
+		return "it is a core client's request, and a core responder would get it with another id: choose it if the responder uses AMQP, or use the broker's own retry"
+	}
+	return ""
+}
+
+// isCoreRequest reports whether Artemis has converted its own letter from the core protocol, and someone waits for a reply.
+func (l *Letter) isCoreRequest() bool {
+	replyTo, _ := l.ReplyTo()
+	return !replyTo.IsZero() && l.ApplicationProperty("_AMQ_ORIG_QUEUE").Exists() && !l.ApplicationProperty(propertyOpenWireID).Exists()
+}
+
+// mayHideHeaders reports whether a message has the shape that RabbitMQ gives one from AMQP 0-9-1. That conversion omits
+// the headers that hold a table or an array, and nothing shows whether there were any (convert_to in mc_amqpl.erl).
+func (m *RawMessage) mayHideHeaders() bool {
+	for _, f := range []PropertiesField{FieldTo, FieldSubject, FieldAbsoluteExpiryTime, FieldGroupSequence, FieldReplyToGroupID} {
+		if value, _ := m.Property(f); value != nil {
+			return false
+		}
+	}
+	form, _, rest := m.firstSection()
+	return form == formData && len(rest) == 0 && len(m.Properties) > 0
+}
+
+// needsConversion reports whether Classic has converted its own letter to AMQP, although the consumer may not use AMQP. The
+// broker notes a cause if an OpenWire consumer gives up or a message expires, and shows that note only in a conversion.
+func (l *Letter) needsConversion() bool {
+	return l.from().peer.Product == productActiveMQ && l.Source == "" && l.ApplicationProperty(propertyClassicCause).Exists()
+}
+
+// shownAt returns the destination that the letter's copy for a queue shows. That is where the failed message was sent, if it
+// came to this queue by an exchange of RabbitMQ or a virtual topic of Classic, because a handler may choose its work by that
+// name. Both brokers route the copy by its link alone.
+func (l *Letter) shownAt(queue Destination) Destination {
+	peer := &l.from().peer
+	name := peer.plainName(queue)
+	isRouted := peer.describesQueues() && name == peer.plainName(l.Origin)
+	isVirtual := peer.Product == productActiveMQ && l.sentTo.Kind == Topic && strings.HasSuffix(name, "."+l.sentTo.Name)
+	if _, err := peer.Address(l.sentTo); err != nil || l.sentTo.Name == "" || !isRouted && !isVirtual {
+		return queue
+	}
+	return l.sentTo
 }
 
 // readClientNotes reads what [letterhead.notes] has written. Like the next three methods, it returns the source's kind.
@@ -293,6 +422,12 @@ func (l *Letter) readClientNotes(p *Peer) DestinationKind {
 	l.Source = textOf(l.ApplicationProperty(propertyDeadLetterSource))
 	l.Reason = textOf(l.ApplicationProperty(propertyDeadLetterReason))
 	l.Time = timeOf(l.ApplicationProperty(propertyDeadLetterTime))
+	l.sentTo = Topic.Named(textOf(l.ApplicationProperty(propertyDeadLetterSentTo)))
+	for _, death := range l.deaths() {
+		if queue, _ := textFrom(death["queue"]); queue == l.sentTo.Name { // RabbitMQ has led the message from there to its source
+			l.sentTo.Kind = Queue
+		}
+	}
 	kind := kindOfWords(textOf(l.ApplicationProperty(propertyDeadLetterKind)))
 	if kind == UnknownKind && l.Time.IsZero() && p.consumesOnlyQueues() { // stored letters can lack both notes
 		return Queue

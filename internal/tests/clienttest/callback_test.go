@@ -136,6 +136,10 @@ func callbacks() map[string]callback {
 	rows["DeadLetters"] = callback{reachesCaller: true, use: func(g *rig, mistake func()) error {
 		return g.dialed(rigURL).DeadLetters(g.within(time.Hour), amqpjms.Queue.Named("q"), func(amqpjms.Letter) error { mistake(); return nil })
 	}}
+	rows["DropLetters"] = callback{reachesCaller: true, use: func(g *rig, mistake func()) error {
+		_, err := g.dialed(rigURL).DropLetters(g.within(time.Hour), amqpjms.Queue.Named("q"), 0, func(amqpjms.Letter) bool { mistake(); return false })
+		return err
+	}}
 	rows["Replay"] = callback{reachesCaller: true, use: func(g *rig, mistake func()) error {
 		_, err := g.dialed(rigURL).Replay(g.within(time.Hour), amqpjms.Queue.Named("q"), func(amqpjms.Letter) amqpjms.Destination {
 			mistake()

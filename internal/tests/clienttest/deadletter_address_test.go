@@ -144,7 +144,7 @@ func TestCheckOfDeadLetterQueueSparesCorrectPrograms(t *testing.T) {
 				g.publish("q", "1", "2", "3")
 				require.NoError(t, <-consume(g, fromQueue("q"), amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named(r.dead), Limit: 3}, giveUpOnAll))
 				require.Len(t, g.stored(r.dead), 3)
-				require.Equal(t, r.requests, g.frames("transfer", "_AMQ_ResourceName"))
+				require.Equal(t, r.requests, g.frames("transfer", "_AMQ_ResourceName")-g.frames("transfer", "queue.q"), "besides the one about the source")
 				require.EqualValues(t, 3, g.Status().Sent)
 				require.NotContains(t, g.logs.String(), "cannot move")
 			})

@@ -16,7 +16,7 @@ import (
 )
 
 // mostDuplicates is the number that the comment of Replay gives.
-const mostDuplicates = 16
+const mostDuplicates = 64
 
 // A replay that waits for each letter's outcome needs 64 s here.
 func TestReplaySendsLettersTogetherWhereThatIsSafe(t *testing.T) {
@@ -178,11 +178,11 @@ func TestUnansweredLettersStayAndEndTheReplay(t *testing.T) {
 					return lag
 				}
 				g.dial()
-				g.storeLetters("dead", slices.Repeat([]string{strings.Repeat("x", letter.size)}, 20)...)
+				g.storeLetters("dead", slices.Repeat([]string{strings.Repeat("x", letter.size)}, letter.most+4)...)
 				n, err := g.replay(nil)
 				require.ErrorIs(t, err, amqpjms.ErrOutcomeUnknown)
 				require.Equal(t, 1, n)
-				require.Len(t, g.stored("dead"), 19)
+				require.Len(t, g.stored("dead"), letter.most+3)
 				require.EqualValues(t, 1+letter.most, copies.Load())
 				time.Sleep(2 * time.Minute)
 			})
@@ -199,7 +199,7 @@ func TestStoppedReplayLeavesNoDuplicates(t *testing.T) {
 			return lag
 		}
 		g.dial()
-		g.storeLetters("dead", numbered("", 100)...)
+		g.storeLetters("dead", numbered("", 300)...)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		done := inBackground(func() error { _, err := g.Replay(ctx, deadQueue(), nil); return err })
@@ -213,7 +213,7 @@ func TestStoppedReplayLeavesNoDuplicates(t *testing.T) {
 		}
 		require.Error(t, <-done)
 		time.Sleep(time.Second)
-		require.Equal(t, 100, len(g.stored("q"))+len(g.stored("dead")))
+		require.Equal(t, 300, len(g.stored("q"))+len(g.stored("dead")))
 	})
 }
 

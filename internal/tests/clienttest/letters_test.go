@@ -289,7 +289,7 @@ func TestReplayStartsAfresh(t *testing.T) {
 		g.store("dead", m)
 		require.Equal(t, 1, must(g.replay(nil)))
 		replayed := g.stored("q")[0]
-		require.Equal(t, map[string]any{"own": "kept"}, replayed.ApplicationProperties)
+		require.Equal(t, map[string]any{"own": "kept", "retries": int64(4)}, replayed.ApplicationProperties)
 		require.NotContains(t, replayed.Annotations, "x-opt-amqpjms-walk")
 		require.Zero(t, replayed.Header.DeliveryCount)
 		require.Zero(t, replayed.Header.TTL)
@@ -303,7 +303,9 @@ func TestReplayLeavesLettersWithoutSafeOrigin(t *testing.T) {
 		done.ApplicationProperties["DeadLetterReason"] = "copied at the last delivery that a default quorum queue allows, which may have succeeded"
 		g.store("dead", done, letterFrom("news", "topic", "news"))
 		g.storeLetters("dead", "a", "a")
-		require.Equal(t, 2, must(g.replay(nil)))
+		n, err := g.replay(nil)
+		require.Equal(t, 2, n)
+		require.ErrorContains(t, err, "may have succeeded")
 		require.Equal(t, "done news", g.storedTexts("dead"))
 		require.Equal(t, 1, must(g.replay(func(l amqpjms.Letter) amqpjms.Destination { return l.Origin })))
 		require.Equal(t, "a a done", g.storedTexts("q"))
@@ -414,7 +416,7 @@ func TestReplayDoesNotWearOutLettersOnArtemis(t *testing.T) {
 		worn.Header = &amqp.MessageHeader{DeliveryCount: cuts}
 		g.store("dead", worn, letterFrom("q", "queue", "a"))
 		require.Equal(t, "worn a", must(g.listTexts()))
-		_, err := g.replay(nil)
+		_, err := g.replay(func(l amqpjms.Letter) amqpjms.Destination { return l.Origin })
 		if cuts == 7 {
 			require.NoError(t, err)
 			return

@@ -13,7 +13,7 @@ import (
 	"github.com/amqpjms/amqpjms/internal/wildcard"
 )
 
-// This file keeps the letters that a listing or a replay passes over, in the way that each broker allows.
+// This file keeps the letters that a walk passes over, in the way that each broker allows.
 
 // wornOnArtemis is the delivery count at which a replay stops holding a letter. Artemis allows 10 by default.
 const wornOnArtemis = 8
@@ -26,7 +26,7 @@ func (a *artemisKeeper) keep(_ context.Context, d transport.Delivery, v View) er
 	a.link.hold(d)
 	if lost := v.raw.Header.DeliveryCount.v; lost >= wornOnArtemis {
 		return fmt.Errorf("stopped after %d letters, because one is near the broker's delivery limit after %d failed deliveries, such as interrupted replays: "+
-			"choose a queue for such letters too, for example another dead-letter queue", a.seen, lost)
+			"drop such letters, or choose a queue for them too, for example another dead-letter queue", a.seen, lost)
 	}
 	return nil
 }
@@ -89,10 +89,10 @@ func (c *classicKeeper) begin(ctx context.Context, w *letterWalk) error {
 	defer cancel()
 	for _, mode := range []DeliveryMode{Persistent, NonPersistent} {
 		m := NewText("This marks the end of a listing of dead letters. It may be deleted.")
-		m.Type, m.MessageID = Some(typeMarker), NewID()
-		c.markers = append(c.markers, m.MessageID)
+		m.Type, m.CorrelationID = Some(typeMarker), NewID()
+		c.markers = append(c.markers, m.CorrelationID)
 		// Without a marker the listing fails at the end, but a replay can still make room.
-		_, err := w.client.Send(ctx, Producer{Destination: w.queue, Mode: mode, Priority: Some[uint8](0)}, m)
+		_, err := w.client.Send(ctx, Producer{Destination: w.queue, Mode: mode, Priority: Some[uint8](0), NoMessageID: true}, m)
 		c.sendErr = cmp.Or(c.sendErr, err)
 	}
 	return nil
@@ -103,8 +103,10 @@ func (c *classicKeeper) takeOwn(_ context.Context, d transport.Delivery, v View)
 	if textOf(v.Property("JMSType")) != typeMarker {
 		return false, nil
 	}
-	id, _ := v.MessageID()
+	id, _ := v.CorrelationID()
 	if i := slices.Index(c.markers, id); i >= 0 {
+		given, _ := v.MessageID() // only the jms transformer adds one
+		c.convertsBack = !given.IsZero()
 		c.markers, c.before = slices.Delete(c.markers, i, i+1), Some(c.seen)
 	}
 	return true, c.link.accept(d)
@@ -145,6 +147,8 @@ func (r *rabbitKeeper) begin(ctx context.Context, w *letterWalk) error {
 		return fmt.Errorf("cannot look up the queue: %w", asCause(err))
 	case r.declared.kind == "stream":
 		return ErrUnsupported.because("a stream's messages cannot be removed: read it with Consume")
+	case r.declared.arguments["x-delayed-retry-type"] == "all", r.declared.arguments["x-delayed-retry-type"] == "returned":
+		return ErrUnsupported.because("the queue delays each returned message, so a listing would hide its letters: move them to another queue with a shovel")
 	case r.declared.consumers == 0: // not even the walk, so these are the zeros of a quorum queue that is slow to answer
 		return errors.New("the broker did not say how many letters the queue has: try again")
 	case r.declared.consumers > 1:
@@ -178,16 +182,7 @@ func (r *rabbitKeeper) missing() error {
 }
 
 func (r *rabbitKeeper) isAtEnd() bool {
-	return r.missing() == nil && (r.declared.arguments["x-max-priority"] == nil || r.isOutrun())
-}
-
-// isOutrun fails a walk that may never find the queue empty, while new letters with a higher priority can hide old ones.
-func (r *rabbitKeeper) isOutrun() bool {
-	if !r.hasSeenTwice(r.declared.messages) {
-		return false
-	}
-	r.failure = cmp.Or(r.failure, errUnlisted.mark(errors.New("new letters keep arriving, and may overtake old ones: stop what makes them")))
-	return true
+	return r.missing() == nil && (r.declared.arguments["x-max-priority"] == nil || r.isOutrun(r.declared.messages))
 }
 
 // These annotations of a rewritten letter keep what RabbitMQ would act on.
@@ -207,12 +202,13 @@ type quorumKeeper struct {
 	id             string
 	countsReleases bool
 	rewrites       bool
-	mayBeOvertaken bool // a letter has had a high priority, so copies and new letters can come before the last old one
+	mayBeOvertaken bool // copies and new letters can come before the last old one, because of their priority
 }
 
 func (q *quorumKeeper) begin(ctx context.Context, _ *letterWalk) error {
 	q.link.ahead = 1 // a lost link costs each letter that has left the queue a delivery
 	q.id, q.countsReleases = NewID().String(), quorumCountsReleases(q.conn.amqp.Properties())
+	q.mayBeOvertaken = !q.countsReleases // from 4.3, an ordinary letter overtakes one with a lower priority
 	if !q.countsReleases || q.isAtEnd() {
 		return nil
 	}
@@ -247,7 +243,7 @@ func (q *quorumKeeper) takeOwn(_ context.Context, d transport.Delivery, v View) 
 func (q *quorumKeeper) mustGoOn() bool { return true }
 
 func (q *quorumKeeper) isAtEnd() bool {
-	return q.missing() == nil && (!q.mayBeOvertaken || q.isOutrun())
+	return q.missing() == nil && (!q.mayBeOvertaken || q.isOutrun(q.declared.messages))
 }
 
 func (q *quorumKeeper) keep(ctx context.Context, d transport.Delivery, v View) error {
@@ -330,18 +326,6 @@ func (q *quorumKeeper) sendCopy(ctx context.Context, v View) error {
 	ctx, cancel := outlast(q.conn.ctx, ctx, leaveLimit)
 	defer cancel()
 	return q.client.record(q.queue, q.conn.transfer(ctx, q.queue, rewritten))
-}
-
-// mayHideHeaders reports whether a message has the shape that RabbitMQ gives one from AMQP 0-9-1. That conversion omits
-// the headers that hold a table or an array, and nothing shows whether there were any (convert_to in mc_amqpl.erl).
-func (m *RawMessage) mayHideHeaders() bool {
-	for _, f := range []PropertiesField{FieldTo, FieldSubject, FieldAbsoluteExpiryTime, FieldGroupSequence, FieldReplyToGroupID} {
-		if value, _ := m.Property(f); value != nil {
-			return false
-		}
-	}
-	form, _, rest := m.firstSection()
-	return form == formData && len(rest) == 0
 }
 
 // rewritten returns a letter's copy for its own queue. It is not made from a draft, whose rules would change or refuse a

@@ -1,0 +1,331 @@
+package clienttest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
+	"github.com/stretchr/testify/require"
+)
+
+// The test broker gives Classic's exclusive consumer a queue of its own.
+const classicDead = "queue://dead?consumer.exclusive=true"
+
+// dialDeadQueue connects to a product whose queue "dead" has n letters, and returns the address at which to store them.
+func (g *rig) dialDeadQueue(product string, n int) (address string) {
+	g.broker.Product, address = product, "dead"
+	switch product {
+	case namedRabbit:
+		address = g.serveLetters("4.2.0", "classic", n).address
+	case namedClassic:
+		address = classicDead
+		g.returnMarkers(bytes.Clone)
+	}
+	g.dial()
+	return address
+}
+
+// returnMarkers puts the markers of a listing into the queue that it reads, as a transformer has changed them.
+func (g *rig) returnMarkers(transform func([]byte) []byte) {
+	g.broker.Outcome = func(address string, message []byte) []byte {
+		if address == "queue://dead" {
+			go g.broker.Publish(classicDead, transform(message))
+		}
+		return amqptest.Accepted()
+	}
+}
+
+func TestCautionOfLetter(t *testing.T) {
+	type row struct {
+		product         string
+		to, replyTo     string
+		isClients       bool // it has a Client's notes, with the source "q"
+		annotations     amqp.Annotations
+		properties      map[string]any
+		isData          bool
+		origin, caution string
+	}
+	movedOnArtemis := func(queue string) amqp.Annotations {
+		return amqp.Annotations{"x-opt-ORIG-ADDRESS": queue, "x-opt-ORIG-QUEUE": queue, "x-opt-ORIG-ROUTING-TYPE": int8(1)}
+	}
+	movedOnRabbit := func(queue string, at int64) amqp.Annotations {
+		return amqp.Annotations{"x-last-death-queue": queue, "x-last-death-reason": "rejected",
+			"x-opt-deaths": []map[any]any{{amqp.Symbol("queue"): queue, amqp.Symbol("last-time"): time.UnixMilli(at)}}}
+	}
+	fromCore := map[string]any{"_AMQ_ORIG_ADDRESS": "q", "_AMQ_ORIG_QUEUE": "q", "_AMQ_ORIG_ROUTING_TYPE": int8(1)}
+	const disagree = "moved it from another queue"
+	withRigs(t, map[string]row{
+		"a Client's letter":                    {product: namedArtemis, to: "dead", isClients: true, origin: "q"},
+		"no notes":                             {product: namedArtemis, caution: "name the queue"},
+		"failed elsewhere on Artemis":          {product: namedArtemis, to: "dead", isClients: true, annotations: movedOnArtemis("other"), caution: disagree},
+		"failed in its source again":           {product: namedArtemis, to: "dead", isClients: true, annotations: movedOnArtemis("q"), origin: "q"},
+		"failed elsewhere on Broker-J":         {product: namedBrokerJ, to: "other", isClients: true, caution: disagree},
+		"failed elsewhere on Classic":          {product: namedClassic, to: "queue://other", isClients: true, caution: disagree},
+		"failed again in an OpenWire consumer": {product: namedClassic, isClients: true, properties: map[string]any{"dlqDeliveryFailureCause": "x"}, caution: disagree},
+		"failed elsewhere on RabbitMQ":         {product: namedRabbit, to: "/queues/other", isClients: true, annotations: movedOnRabbit("other", 0), caution: disagree},
+		"failed elsewhere after a shovel":      {product: namedRabbit, to: rabbitDead, isClients: true, annotations: movedOnRabbit("other", 2), caution: disagree},
+		"stored with a waiting queue's note":   {product: namedRabbit, to: rabbitDead, isClients: true, annotations: movedOnRabbit("waiting", 0), origin: "q"},
+		"shoveled, with a waiting queue's note": {product: namedRabbit, to: "/queues/earlier", isClients: true,
+			annotations: amqp.Annotations{"x-last-death-queue": "waiting"}, origin: "q"},
+		"from AMQP 0-9-1":              {product: namedRabbit, isData: true, annotations: movedOnRabbit("q", 0), origin: "q", caution: "AMQP 0-9-1"},
+		"data from a JMS sender":       {product: namedRabbit, to: "/queues/q", isData: true, annotations: movedOnRabbit("q", 0), origin: "q"},
+		"a core request":               {product: namedArtemis, replyTo: "replies", properties: fromCore, origin: "q", caution: "core client's request"},
+		"another core message":         {product: namedArtemis, properties: fromCore, origin: "q"},
+		"an AMQP request":              {product: namedArtemis, replyTo: "replies", annotations: movedOnArtemis("q"), origin: "q"},
+		"Artemis's letter with a key":  {product: namedArtemis, annotations: movedOnArtemis("q"), properties: map[string]any{"_AMQ_LVQ_NAME": "k"}, origin: "q", caution: "replace a newer value"},
+		"that key on a broker without": {product: namedBrokerJ, isClients: true, properties: map[string]any{"_AMQ_LVQ_NAME": "k"}, origin: "q"},
+	}, func(t *testing.T, g *rig, row row) {
+		m := &amqp.Message{Value: "a", ApplicationProperties: map[string]any{}}
+		if row.isClients {
+			m = letterFrom("q", "queue", "a")
+		}
+		if row.isData {
+			m.Value, m.Data = nil, [][]byte{{1}}
+		}
+		maps.Copy(m.ApplicationProperties, row.properties)
+		m.Annotations, m.Properties = row.annotations, &amqp.MessageProperties{}
+		if row.to != "" {
+			m.Properties.To = &row.to
+		}
+		if row.replyTo != "" {
+			m.Properties.ReplyTo = &row.replyTo
+		}
+		address := g.dialDeadQueue(row.product, 2)
+		g.store(address, m)
+		g.storeLetters(address, "ordinary")
+		l := must(g.list())[0]
+		require.Equal(t, row.origin, l.Origin.Name)
+		n, err := g.replay(nil)
+		if row.caution == "" {
+			require.Empty(t, l.Caution)
+			require.NoError(t, err)
+			require.Equal(t, 2, n)
+			return
+		}
+		require.Contains(t, l.Caution, row.caution)
+		require.ErrorContains(t, err, "left 1 with a caution; the first: "+l.Caution)
+		require.Equal(t, 1, n)
+		require.Len(t, g.stored(address), 1)
+	})
+}
+
+func TestLetterOfALastValueStaysByDefault(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dialDeadQueue(namedArtemis, 1)
+		m := amqpjms.NewText("a")
+		m.Properties = []amqpjms.Entry{{Name: "_AMQ_LVQ_NAME", Value: "price"}}
+		must(g.Send(t.Context(), toQueue("q"), m))
+		require.NoError(t, <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 1, DeadLetter: deadQueue()}, failFor("a", amqpjms.Permanent(io.EOF))))
+		require.Equal(t, "price", g.stored("dead")[0].ApplicationProperties["DeadLetterLastValueKey"])
+
+		n, err := g.replay(nil)
+		require.Zero(t, n)
+		require.ErrorContains(t, err, "last-value key")
+		require.Equal(t, 1, must(g.replay(allTo(amqpjms.Queue.Named("q")))))
+		require.Empty(t, g.stored("q")[0].ApplicationProperties)
+	})
+}
+
+func TestLetterOfAPlainSenderHasAnOriginIfArtemisConfirmsIt(t *testing.T) {
+	type row struct {
+		known  resources
+		origin string
+	}
+	withRigs(t, map[string]row{
+		"a queue on its own address": {resources{"queue.q": `["q"]`}, "q"},
+		"a queue of another address": {resources{"queue.q": `["app"]`}, ""},
+		"no permission to ask":       {resources{}, ""},
+	}, func(t *testing.T, g *rig, row row) {
+		g.manage(row.known)
+		g.dialDeadQueue(namedArtemis, 2)
+		g.publish("q", "a", "a")
+		require.NoError(t, <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 2, DeadLetter: deadQueue()}, failFor("a", amqpjms.Permanent(io.EOF))))
+		require.Equal(t, 1, g.frames("transfer", "queue.q"), "one question serves the link")
+		for _, l := range must(g.list()) {
+			require.Equal(t, row.origin, l.Origin.Name)
+		}
+	})
+}
+
+func TestDefaultReplayLeavesOnlyTheLettersThatArtemisWouldDrop(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.manage(resources{"queue.sub routing": `["MULTICAST"]`, "queue.sub": `["news"]`})
+		g.dialDeadQueue(namedArtemis, 2)
+		g.store("dead", letterFrom("news::sub", "queue", "a"), letterFrom("q", "queue", "b"))
+		n, err := g.replay(nil)
+		require.Equal(t, 1, n)
+		require.ErrorContains(t, err, "it is a subscription")
+		require.Equal(t, "a", g.storedTexts("dead"))
+		require.Equal(t, "b", g.storedTexts("q"))
+	})
+}
+
+func TestReplayRefusesACopyThatOpenWireCannotRead(t *testing.T) {
+	withRigs(t, map[string]bool{"the default transformer": false, "the jms transformer": true}, func(t *testing.T, g *rig, converts bool) {
+		g.dialDeadQueue(namedClassic, 2)
+		if converts {
+			g.returnMarkers(func(marker []byte) []byte {
+				var m amqp.Message
+				require.NoError(t, m.UnmarshalBinary(marker))
+				m.Properties.MessageID = "ID:broker-1:1:1:1:1"
+				return must(m.MarshalBinary())
+			})
+		}
+		g.store(classicDead, &amqp.Message{Value: "a", ApplicationProperties: map[string]any{"dlqDeliveryFailureCause": "java.lang.Throwable"}})
+		g.storeLetters(classicDead, "b")
+		_, err := g.replay(allTo(amqpjms.Queue.Named("q")))
+		if converts {
+			require.NoError(t, err)
+			require.Equal(t, "a b", g.storedTexts("queue://q"))
+			return
+		}
+		require.ErrorIs(t, err, amqpjms.ErrUnsupported)
+		require.Equal(t, "a", g.storedTexts(classicDead))
+		require.Equal(t, "b", g.storedTexts("queue://q"))
+	})
+}
+
+func TestReplayKeepsTheTopicThatLedToTheQueue(t *testing.T) {
+	type row struct {
+		product, source, sentTo, target string
+		address                         string // of the target
+		want                            amqpjms.Destination
+	}
+	const virtual = "Consumer.billing.VirtualTopic.orders"
+	withRigs(t, map[string]row{
+		"RabbitMQ":                   {namedRabbit, "q", "order.canceled", "q", "/queues/q", amqpjms.Topic.Named("order.canceled")},
+		"RabbitMQ, to another queue": {namedRabbit, "q", "order.canceled", "other", "/queues/other", amqpjms.Queue.Named("other")},
+		"a virtual topic":            {namedClassic, virtual, "VirtualTopic.orders", virtual, "queue://" + virtual, amqpjms.Topic.Named("VirtualTopic.orders")},
+		"a composite queue":          {namedClassic, "q", "all", "q", "queue://q", amqpjms.Queue.Named("q")},
+	}, func(t *testing.T, g *rig, row row) {
+		m := letterFrom(row.source, "queue", "a")
+		m.ApplicationProperties["DeadLetterOriginalDestination"] = row.sentTo
+		g.store(g.dialDeadQueue(row.product, 1), m)
+		require.Equal(t, 1, must(g.replay(allTo(amqpjms.Queue.Named(row.target)))))
+		got := must(amqpjms.Consumer{Peer: g.Peer()}.View(g.stored(row.address)[0], time.Now()).Destination())
+		require.Equal(t, row.want.String(), got.String())
+	})
+}
+
+func TestReasonSkipsLeadingBlankLines(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", "a")
+		failure := amqpjms.Permanent(errors.New("\n\n\tno stock\n\nthe details"))
+		require.NoError(t, <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 1, DeadLetter: deadQueue()}, failFor("a", failure)))
+		require.Equal(t, "no stock", must(g.list())[0].Reason)
+	})
+}
+
+func TestCanceledListingOnClassicReadsOnToItsMarkers(t *testing.T) {
+	withRigs(t, map[string]bool{"the markers arrive": true, "the markers are too slow": false}, func(t *testing.T, g *rig, inTime bool) {
+		g.dialDeadQueue(namedClassic, 0)
+		texts := numbered("", 300)
+		g.storeLetters(classicDead, texts...)
+		if !inTime {
+			g.broker.Outcome, g.broker.IgnoresDrain = nil, func() bool { return true }
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		visits := 0
+		err := g.DeadLetters(ctx, deadQueue(), func(amqpjms.Letter) error {
+			visits++
+			cancel()
+			return nil
+		})
+		require.ErrorIs(t, err, context.Canceled)
+		require.Equal(t, !inTime, strings.Contains(err.Error(), "may have changed their order"), err)
+		require.Equal(t, 1, visits)
+		require.Equal(t, strings.Join(texts, " "), g.storedTexts(classicDead))
+	})
+}
+
+func TestListingRefusesAQueueThatDelaysReturns(t *testing.T) {
+	withRigs(t, map[string]bool{"all": true, "returned": true, "failed": false}, func(t *testing.T, g *rig, refused bool) {
+		_, kind, _ := strings.Cut(t.Name(), "/")
+		g.serveLetters("4.3.0", "quorum", 1).facts["arguments"] = map[string]any{"x-delayed-retry-type": kind}
+		g.dial()
+		g.storeLetters(rabbitDead, "a")
+		_, err := g.list()
+		require.Equal(t, refused, errors.Is(err, amqpjms.ErrUnsupported), err)
+		require.Equal(t, refused, err != nil)
+	})
+}
+
+func TestDropLetters(t *testing.T) {
+	isA := func(l amqpjms.Letter) bool { return textIn(l.View) == "a" }
+	type row struct {
+		limit      int
+		choose     func(amqpjms.Letter) bool
+		left, want string
+	}
+	for _, product := range []string{namedArtemis, namedBrokerJ, namedClassic, namedRabbit} {
+		t.Run(product, func(t *testing.T) {
+			withRigs(t, map[string]row{
+				"at the limit":     {2, isA, "b c", ""},
+				"over the limit":   {1, isA, "a b a c", "2 of the 4 letters"},
+				"a negative limit": {-1, isA, "a b a c", "negative"},
+				"no function":      {4, nil, "a b a c", "nil"},
+				"none is chosen":   {0, func(amqpjms.Letter) bool { return false }, "a b a c", ""},
+			}, func(t *testing.T, g *rig, row row) {
+				address := g.dialDeadQueue(product, 4)
+				g.storeLetters(address, "a", "b", "a", "c")
+				n, err := g.DropLetters(g.within(time.Minute), deadQueue(), row.limit, row.choose)
+				if row.want == "" {
+					require.NoError(t, err)
+				} else {
+					require.ErrorContains(t, err, row.want)
+				}
+				require.Equal(t, row.left, g.storedTexts(address))
+				require.Equal(t, 4-len(strings.Fields(row.left)), n)
+			})
+		})
+	}
+}
+
+func TestDropSparesALetterThatArrivesAfterTheListing(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dialDeadQueue(namedRabbit, 1)
+		g.storeLetters(rabbitDead, "a")
+		n, err := g.DropLetters(g.within(time.Minute), deadQueue(), 10, func(amqpjms.Letter) bool {
+			g.storeLetters(rabbitDead, "a", "b")
+			return true
+		})
+		require.NoError(t, err)
+		require.Equal(t, 1, n)
+		require.Equal(t, "a b", g.storedTexts(rabbitDead))
+	})
+}
+
+// The connection drops at each frame in turn.
+func TestCutDropRemovesOnlyChosenLettersAndReportsTheRest(t *testing.T) {
+	for last, isCut := 0, true; isCut; last++ {
+		withRig(t, func(t *testing.T, g *rig) {
+			frames := 0
+			isCut = false
+			g.broker.CutsAfter = func(amqptest.Frame, bool) bool {
+				frames++
+				return frames == last+5 // after the first connection has opened
+			}
+			g.dialDeadQueue(namedBrokerJ, 0)
+			g.storeLetters("dead", "a", "b", "a", "c", "a")
+			n, err := g.DropLetters(g.within(time.Minute), deadQueue(), 3, func(l amqpjms.Letter) bool { return textIn(l.View) == "a" })
+			time.Sleep(time.Second)
+			isCut = g.Status().Reconnects > 0
+			left := g.storedTexts("dead")
+			require.Equal(t, "bc", strings.NewReplacer("a", "", " ", "").Replace(left))
+			require.LessOrEqual(t, 3-strings.Count(left, "a"), n)
+			if err == nil {
+				require.Equal(t, "b c", left, "cut at frame %d", last)
+			}
+		})
+		require.True(t, isCut || last > 20, "the cuts have ended early")
+	}
+}
