@@ -16,7 +16,7 @@ import (
 	"github.com/amqpjms/amqpjms"
 )
 
-// A deadRun has what dead list and dead replay share. They have no flag -peer, for the same reason as browse.
+// A deadRun has what dead list, dead replay and dead drop share. They have no flag -peer, for the same reason as browse.
 type deadRun struct {
 	streams
 	flags    *flag.FlagSet
@@ -42,6 +42,8 @@ func (r *deadRun) parse(args []string) (code int, ok bool) {
 		return r.fail(exitUsage, errors.New("the command takes flags, then a URL and a dead-letter queue")), false
 	}
 	switch err := r.queue.set(r.flags.Arg(0), r.flags.Arg(1)); {
+	case !r.selected.before.IsZero() && !r.selected.since.Before(r.selected.before):
+		return r.fail(exitUsage, errors.New("-since must be earlier than -before")), false
 	case err != nil:
 		return r.fail(exitUsage, err), false
 	case r.queue.destination.Kind != amqpjms.Queue:
@@ -96,16 +98,31 @@ func (s streams) watch(text func() string) (stop func()) {
 	return func() { close(done); printing.Wait() }
 }
 
-// finish prints err, or else each -id and -source that has selected nothing. It returns the exit code.
+// finish prints err, or else what the flags could not select. It returns the exit code.
 func (r *deadRun) finish(err error) int {
 	if err != nil { // some letters may be unread
 		return r.fail(exitInput, err)
+	}
+	if n := r.selected.withoutReason; n > 0 {
+		r.errorf("-reason cannot select %s that %s no reason", letters(n), have(n))
+	}
+	if n := r.selected.withoutTime; n > 0 {
+		r.errorf("-since and -before cannot select %s that %s no time", letters(n), have(n))
 	}
 	code := exitOK
 	for _, flags := range r.selected.unmatched() {
 		code = r.fail(exitInput, fmt.Errorf("no letter in %v matches %s", r.queue.destination, flags))
 	}
 	return code
+}
+
+func (r *deadRun) lettersRead() string { return letters(int(r.read.Load())) + " read" }
+
+func have(n int) string {
+	if n == 1 {
+		return "has"
+	}
+	return "have"
 }
 
 // letters returns a number with its noun.

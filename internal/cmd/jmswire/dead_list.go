@@ -17,8 +17,7 @@ func deadList(s streams, args []string) int {
 		return code
 	}
 	shown := 0
-	progress := func() string { return letters(int(r.read.Load())) + " read" }
-	err := r.use(progress, func(ctx context.Context, c *amqpjms.Client) error {
+	err := r.use(r.lettersRead, func(ctx context.Context, c *amqpjms.Client) error {
 		from := amqpjms.Consumer{Peer: c.Peer(), Destination: r.queue.destination}
 		return c.DeadLetters(ctx, from.Destination, func(l amqpjms.Letter) (err error) {
 			n := r.read.Add(1)
@@ -71,6 +70,9 @@ func letterLine(l amqpjms.Letter) []byte {
 	if l.Reason != "" {
 		line = fmt.Appendf(line, " reason=%q", l.Reason)
 	}
+	if l.Caution != "" {
+		line = fmt.Appendf(line, " caution=%q", l.Caution)
+	}
 	if _, err := (input{msg: l.Encoded()}).parse(); err != nil {
 		line = fmt.Appendf(line, " malformed=%q", err)
 	} else if body, err := l.Payload(); err == nil && utf8.Valid(body) {
@@ -93,6 +95,7 @@ func letterJSON(l amqpjms.Letter, in input, to receiver) []byte {
 		{"source", orNull(l.Source, l.Source != "")},
 		{"origin", orNull(l.Origin.Name, !l.Origin.IsZero())},
 		{"reason", orNull(l.Reason, l.Reason != "")},
+		{"caution", orNull(l.Caution, l.Caution != "")},
 	}
 	m, err := in.parse()
 	if err != nil {
