@@ -394,7 +394,7 @@ func (m *RawMessage) mayHideHeaders() bool {
 		}
 	}
 	form, _, rest := m.firstSection()
-	return form == formData && len(rest) == 0 && len(m.Properties) > 0
+	return form == formData && len(rest) == 0
 }
 
 // needsConversion reports whether Classic has converted its own letter to AMQP, although the consumer may not use AMQP. The

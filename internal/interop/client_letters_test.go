@@ -4,15 +4,20 @@ package interop
 
 import (
 	"bytes"
+	"errors"
+	"fmt"
 	"net"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/testkit/testsize"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -81,6 +86,93 @@ func TestClientListsAndReplaysDeadLetters(t *testing.T) {
 		require.Empty(t, c.letters(t, dead))
 		c.requireOnly(t, q, append([]string{"1"}, rest...)...)
 	})
+}
+
+// A third of the letters is to be replayed, a third to be dropped, and a third to stay. Each of the first tries is
+// interrupted once it has received some of them in its second pass.
+func TestInterruptedReplayAndDropLoseNothing(t *testing.T) {
+	t.Parallel()
+	const letters = 300
+	test := func(b broker, queueType string, kills bool) func(*testing.T) {
+		return func(t *testing.T) {
+			t.Parallel()
+			var server *server
+			var s *site
+			if kills {
+				server = b.own(t)
+				s = &site{client: b.dial(t, server.hostPort), name: "kills"}
+			} else {
+				s = b.site(t)
+			}
+			q, dead := s.node(t, "queue"), s.typed(t, "dead", queueType)
+			var budget atomic.Int64 // bytes until the next fault, while it is above 0
+			faults := make(chan struct{}, 1)
+			c, proxy := s.serviceBehind(t, func() proxyTaps {
+				return proxyTaps{toClient: func(b []byte) {
+					if left := budget.Add(-int64(len(b))); left <= 0 && left+int64(len(b)) > 0 {
+						faults <- struct{}{}
+						time.Sleep(50 * time.Millisecond) // so that the fault comes before these bytes
+					}
+				}}
+			})
+			var all []*amqpjms.Message
+			var want [3][]string
+			for i := range letters {
+				all, want[i%3] = append(all, amqpjms.NewText(strconv.Itoa(i))), append(want[i%3], strconv.Itoa(i))
+			}
+			must(c.SendAll(limitedTo(t, startLimit), dead.producer(), all))
+			if kills {
+				time.Sleep(quorumQueueSaved)
+			}
+
+			try := func(drops bool, faultAfter int64) (err error) {
+				third := func(l amqpjms.Letter) int {
+					budget.Store(faultAfter)
+					return must(strconv.Atoi(textIn(l.View))) % 3
+				}
+				if drops {
+					_, err = c.DropLetters(limitedTo(t, startLimit), dead.destination, letters, func(l amqpjms.Letter) bool { return third(l) == 1 })
+					return err
+				}
+				_, err = c.Replay(limitedTo(t, startLimit), dead.destination, func(l amqpjms.Letter) amqpjms.Destination {
+					return [3]amqpjms.Destination{q.destination}[third(l)]
+				})
+				return err
+			}
+			// The broker can still hold letters for a lost connection, so the next try may fail early, or miss some.
+			for interrupted, tries := 0, 0; interrupted < 4; tries++ {
+				require.Less(t, tries, 20)
+				ended := make(chan error, 1)
+				go func() { ended <- try(interrupted%2 == 1, 14_000+int64(interrupted)*500) }()
+				select {
+				case <-ended:
+				case <-faults:
+					if kills {
+						server.restart(t)
+					}
+					proxy.cut()
+					<-ended
+					interrupted++
+				}
+				budget.Store(0)
+			}
+			distinct := func(texts []string) []string { return slices.Compact(slices.Sorted(slices.Values(texts))) }
+			var left []string
+			for tries := 0; tries < 10 && !slices.Equal(left, distinct(want[2])); tries++ {
+				if errors.Join(try(false, 0), try(true, 0)) == nil {
+					left = distinct(c.letterTexts(t, dead))
+				}
+			}
+			require.Equal(t, distinct(want[2]), left)
+			require.Equal(t, distinct(want[0]), distinct(c.takeTexts(t, q)))
+		}
+	}
+	for _, kills := range []bool{false, true}[:testsize.Pick(1, 2)] {
+		for _, b := range installed() {
+			t.Run(fmt.Sprint(b.name, ",kills=", kills), test(b, "", kills))
+		}
+		t.Run(fmt.Sprint("quorum,kills=", kills), test(installedRabbitMQ(), "quorum", kills))
+	}
 }
 
 // Classic is left out, because a listing of its shared ActiveMQ.DLQ would hold the letters of other tests.

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -35,6 +36,7 @@ func TestRabbitMQ(t *testing.T) {
 		t.Run("census-"+b.name, func(t *testing.T) { takeCensus(t, b) })
 	}
 	t.Run("consumer-timeout", func(t *testing.T) { checkConsumerTimeout(t, versions[1]) })
+	t.Run("listing", func(t *testing.T) { checkListingOfNewQuorumQueues(t, versions[1]) })
 	onEach(t, versions...)
 }
 
@@ -249,10 +251,14 @@ func (m *management) declareQueue(ctx context.Context, name, queueType string) e
 
 // declare declares a durable queue.
 func (m *management) declare(ctx context.Context, name string, arguments map[string]any) error {
-	verb, to, replyTo := "PUT", "/queues/"+name, "$me"
+	return m.call(ctx, "PUT", "/queues/"+name, map[string]any{"durable": true, "arguments": arguments})
+}
+
+func (m *management) call(ctx context.Context, verb, to string, body map[string]any) error {
+	replyTo := "$me"
 	request := &amqp.Message{
-		Properties: &amqp.MessageProperties{MessageID: name, To: &to, Subject: &verb, ReplyTo: &replyTo},
-		Value:      map[string]any{"durable": true, "arguments": arguments},
+		Properties: &amqp.MessageProperties{MessageID: to, To: &to, Subject: &verb, ReplyTo: &replyTo},
+		Value:      body,
 	}
 	if err := m.requests.Send(ctx, request, nil); err != nil {
 		return err
@@ -264,7 +270,7 @@ func (m *management) declare(ctx context.Context, name string, arguments map[str
 	if err := m.answers.AcceptMessage(ctx, answer); err != nil {
 		return err
 	}
-	if code := answer.Properties.Subject; code == nil || *code != "200" && *code != "201" {
+	if code := answer.Properties.Subject; code == nil || !strings.HasPrefix(*code, "20") {
 		return fmt.Errorf("answered %v", answer.Value)
 	}
 	return nil

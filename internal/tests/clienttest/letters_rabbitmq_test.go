@@ -45,7 +45,7 @@ func (g *rig) serveLetters(version, kind string, length int) *letterQueue {
 
 // fromOldProtocol returns a message as RabbitMQ converts it from AMQP 0-9-1.
 func fromOldProtocol() *amqp.Message {
-	return &amqp.Message{Properties: &amqp.MessageProperties{}, Data: [][]byte{{1}}}
+	return &amqp.Message{Data: [][]byte{{1}}}
 }
 
 func TestListingRewritesOnlyWhereReturnsCount(t *testing.T) {
