@@ -134,6 +134,9 @@ func Guarded(n int) *Window {
 	return &Window{batch: 1, maxSize: n, fixed: true, guarded: true, slowStart: true}
 }
 
+// IsFixed reports whether the window is [Fixed] or [Guarded].
+func (w *Window) IsFixed() bool { return w.fixed }
+
 // AwaitsFirst reports whether a [Guarded] window is in its slow start, and its link has had no message. If that lasts, the
 // queue is probably empty. The window must then open, because users set its size to be ready for a burst.
 func (w *Window) AwaitsFirst() bool { return w.guarded && w.slowStart && w.last.Delivery == 0 }

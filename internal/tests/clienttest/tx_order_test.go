@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -142,5 +143,28 @@ func TestTransactSendsNothingAfterItsRollback(t *testing.T) {
 		require.Equal(t, transfers, g.frames("transfer", "xxx"), "frames after the rollback")
 		require.NoError(t, g.transact(sending("after", "out")))
 		require.Equal(t, []string{"before", "after"}, g.queued("out"))
+	})
+}
+
+// The slow start holds one input, and Classic puts it behind the other returned messages if its commit is refused.
+func TestHeldKeepsOrderOfOutputsAfterRefusalsInTheSlowStart(t *testing.T) {
+	withTxRigs(t, map[string]int64{"one refusal": 1, "three refusals": 3}, func(t *testing.T, g *rig, refusals int64) {
+		g.classic()
+		var commits atomic.Int64
+		g.broker.Commit = func([][]byte) []byte {
+			if commits.Add(1) <= refusals {
+				return amqptest.RejectedWith("amqp:transaction:rollback")
+			}
+			return amqptest.Accepted()
+		}
+		g.dial()
+		texts := numbered("a/", 20)
+		g.publishReturned("q", 2, texts...)
+		require.NoError(t, <-g.consumeTx(amqpjms.ConsumeOptions{Held: 1000, Limit: len(texts)}, func(_ context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+			time.Sleep(100 * time.Millisecond)
+			_, err := tx.Send(toQueue("out"), amqpjms.NewText(textIn(v)))
+			return err
+		}))
+		require.Equal(t, texts, g.queued("out"))
 	})
 }

@@ -198,6 +198,35 @@ func TestHeldKeepsOrderOverRestartsInOutage(t *testing.T) {
 	}
 }
 
+func TestHeldKeepsOrderIfAHandlerHangsInTheSlowStart(t *testing.T) {
+	withRigs(t, map[string]bool{"Grace runs out": false, "the deadline of Close passes": true}, func(t *testing.T, g *rig, closes bool) {
+		g.classic()
+		g.dial()
+		texts := numbered("a/", 50)
+		g.publishReturned("q", 2, texts...)
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		ended := inBackground(func() error {
+			return g.Consume(ctx, fromQueue("q"), &amqpjms.ConsumeOptions{Held: 1000}, func(ctx context.Context, _ amqpjms.View) error {
+				<-ctx.Done()
+				return ctx.Err()
+			})
+		})
+		time.Sleep(3 * time.Second)
+		if closes {
+			require.Error(t, g.Close(g.within(20*time.Second)))
+			<-ended
+			g.dial()
+		} else {
+			stop()
+			require.ErrorIs(t, <-ended, amqpjms.ErrGraceOverrun)
+		}
+		time.Sleep(time.Second)
+		require.NoError(t, <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Held: 1000, Limit: len(texts)}, nil))
+		require.Equal(t, texts, strings.Fields(g.handled.String()))
+	})
+}
+
 // Qpid JMS writes this count if a sender sets JMSXDeliveryCount to 0.
 func TestDeliveryCountOfMinusOneIsAFirstDelivery(t *testing.T) {
 	withRig(t, func(t *testing.T, g *rig) {
