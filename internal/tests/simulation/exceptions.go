@@ -25,11 +25,11 @@ const (
 	commitMissesInputs     exception = "docs/troubleshooting.md: An administrator closed the consumer's link during a commit"
 
 	// Rule 3.
-	handingBackCounts        exception = "docs/troubleshooting.md: A handler returns `ErrRedeliver`, which counts for every message of a batch"
-	lossCounts               exception = "docs/troubleshooting.md: The connection or the consumer's link drops"
-	stopCounts               exception = "docs/troubleshooting.md: The consumer stops, whether gracefully"
-	returnCounts             exception = "docs/troubleshooting.md: at its `Limit` or after an error"
-	refusalCounts            exception = "docs/troubleshooting.md: In `ConsumeTx`, the broker refuses a commit"
+	handingBackCounts        exception = "docs/operations.md: A handler returns `ErrRedeliver`, which counts for every message of a batch"
+	lossCounts               exception = "docs/operations.md: The connection or the consumer's link drops"
+	stopCounts               exception = "docs/operations.md: The consumer stops, whether gracefully"
+	returnCounts             exception = "docs/operations.md: at its `Limit` or after an error"
+	refusalCounts            exception = "docs/operations.md: In `ConsumeTx`, the broker refuses a commit"
 	transactionNeedsSessions exception = "docs/limits.md: A transaction needs a session for each of its destinations, and one more for itself"
 	repliesNeedSession       exception = "client_request.go: it fails to open if other links keep all sessions"
 	scheduleIsGivenUp        exception = "client_tx.go: If the broker refuses the schedule, the commit fails, and ConsumeTx gives up on the consumed message"
@@ -56,9 +56,9 @@ const (
 	setAsideFailsJob         exception = "docs/troubleshooting.md: On Broker-J, a rejected message may have stayed in the queue"
 
 	// Rule 6.
-	lastCopyFails     exception = "docs/troubleshooting.md: It can fail during a memory or disk alarm, on a slow or dropped connection, or without permission"
+	lastCopyFails     exception = "docs/brokers.md: It can fail during a memory or disk alarm, on a slow or dropped connection, or without permission"
 	lookUpIsRefused   exception = "client_safetycopy.go: refuse a look-up to a user who may not configure the source"
-	lastCopyIsUnheard exception = "docs/troubleshooting.md: a process whose death the broker has not noticed yet"
+	lastCopyIsUnheard exception = "docs/brokers.md: a process whose death the broker has not noticed yet"
 	copyIsSentAgain   exception = "client_deadletter.go: It sends again if that copy has failed, or if the broker has answered a later message"
 )
 
