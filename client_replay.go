@@ -40,6 +40,8 @@ import (
 // A letter moves as by [Client.Resend], so it keeps its id, and loses its user-id on RabbitMQ and Broker-J, and any nested
 // AMQP 0-9-1 headers. It also loses its expiration and its DeadLetter properties. [View.Destination] returns its new queue,
 // or the topic from which it first came to that queue, by an exchange of RabbitMQ or a virtual topic of Classic.
+// A core or OpenWire consumer also sees what the broker's conversion adds, such as the JMS_AMQP_ properties. On Artemis it
+// sees a new JMSMessageID too, unless both it and the sender use OpenWire.
 //
 // A letter is removed only after its new queue has accepted it. So a crash or a lost
 // connection loses none, but can leave moved letters in both queues. Replay sends up to 64 letters before it waits for the

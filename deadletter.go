@@ -155,7 +155,10 @@ func (l *letterhead) notes(kind DestinationKind, lastValueKey string) []Entry {
 }
 
 // removalOfNotes returns entries that remove the properties that say where and why a message has failed.
-func removalOfNotes() []Entry { return (&letterhead{form: withoutNotes}).notes(UnknownKind, "") }
+func removalOfNotes() []Entry {
+	causeOnArtemis := Entry{Name: prefixOpenWire + propertyClassicCause} // it is noted when an OpenWire consumer gives up
+	return append((&letterhead{form: withoutNotes}).notes(UnknownKind, ""), causeOnArtemis)
+}
 
 // lastValueKey returns the key by which a last-value queue of Artemis would replace the message, or "".
 func (v View) lastValueKey() string {
@@ -375,14 +378,27 @@ func (l *Letter) caution() string {
 		return "it may come from AMQP 0-9-1, and a copy would lose any header that is a table or an array: choose it if its consumer needs none, or use a shovel"
 	case l.isCoreRequest():
 		return "it is a core client's request, and a core responder would get it with another id: choose it if the responder uses AMQP, or use the broker's own retry"
+	case l.isConvertedPlainMessage():
+		return "it has no body, and a core or OpenWire consumer would get a BytesMessage instead: choose it if the consumer uses AMQP, or use the broker's own retry"
 	}
 	return ""
+}
+
+// isConvertedOnArtemis reports whether Artemis has converted its own letter to AMQP, although the consumer may not use AMQP.
+func (l *Letter) isConvertedOnArtemis() bool {
+	return l.ApplicationProperty("_AMQ_ORIG_QUEUE").Exists()
+}
+
+// isConvertedPlainMessage reports whether Artemis has converted its own letter, and would convert a copy back to another kind.
+func (l *Letter) isConvertedPlainMessage() bool {
+	kind, _ := l.AnnotatedKind()
+	return kind == Some(PlainMessage) && l.isConvertedOnArtemis()
 }
 
 // isCoreRequest reports whether Artemis has converted its own letter from the core protocol, and someone waits for a reply.
 func (l *Letter) isCoreRequest() bool {
 	replyTo, _ := l.ReplyTo()
-	return !replyTo.IsZero() && l.ApplicationProperty("_AMQ_ORIG_QUEUE").Exists() && !l.ApplicationProperty(propertyOpenWireID).Exists()
+	return !replyTo.IsZero() && l.isConvertedOnArtemis() && !l.ApplicationProperty(propertyOpenWireID).Exists()
 }
 
 // mayHideHeaders reports whether a message has the shape that RabbitMQ gives one from AMQP 0-9-1. That conversion omits

@@ -61,6 +61,7 @@ func TestCautionOfLetter(t *testing.T) {
 			"x-opt-deaths": []map[any]any{{amqp.Symbol("queue"): queue, amqp.Symbol("last-time"): time.UnixMilli(at)}}}
 	}
 	fromCore := map[string]any{"_AMQ_ORIG_ADDRESS": "q", "_AMQ_ORIG_QUEUE": "q", "_AMQ_ORIG_ROUTING_TYPE": int8(1)}
+	plain := amqp.Annotations{"x-opt-jms-msg-type": int8(0)}
 	const disagree = "moved it from another queue"
 	withRigs(t, map[string]row{
 		"a Client's letter":                    {product: namedArtemis, to: "dead", isClients: true, origin: "q"},
@@ -75,13 +76,15 @@ func TestCautionOfLetter(t *testing.T) {
 		"stored with a waiting queue's note":   {product: namedRabbit, to: rabbitDead, isClients: true, annotations: movedOnRabbit("waiting", 0), origin: "q"},
 		"shoveled, with a waiting queue's note": {product: namedRabbit, to: "/queues/earlier", isClients: true,
 			annotations: amqp.Annotations{"x-last-death-queue": "waiting"}, origin: "q"},
-		"from AMQP 0-9-1":              {product: namedRabbit, isData: true, annotations: movedOnRabbit("q", 0), origin: "q", caution: "AMQP 0-9-1"},
-		"data from a JMS sender":       {product: namedRabbit, to: "/queues/q", isData: true, annotations: movedOnRabbit("q", 0), origin: "q"},
-		"a core request":               {product: namedArtemis, replyTo: "replies", properties: fromCore, origin: "q", caution: "core client's request"},
-		"another core message":         {product: namedArtemis, properties: fromCore, origin: "q"},
-		"an AMQP request":              {product: namedArtemis, replyTo: "replies", annotations: movedOnArtemis("q"), origin: "q"},
-		"Artemis's letter with a key":  {product: namedArtemis, annotations: movedOnArtemis("q"), properties: map[string]any{"_AMQ_LVQ_NAME": "k"}, origin: "q", caution: "replace a newer value"},
-		"that key on a broker without": {product: namedBrokerJ, isClients: true, properties: map[string]any{"_AMQ_LVQ_NAME": "k"}, origin: "q"},
+		"from AMQP 0-9-1":                  {product: namedRabbit, isData: true, annotations: movedOnRabbit("q", 0), origin: "q", caution: "AMQP 0-9-1"},
+		"data from a JMS sender":           {product: namedRabbit, to: "/queues/q", isData: true, annotations: movedOnRabbit("q", 0), origin: "q"},
+		"a core request":                   {product: namedArtemis, replyTo: "replies", properties: fromCore, origin: "q", caution: "core client's request"},
+		"another core message":             {product: namedArtemis, properties: fromCore, origin: "q"},
+		"a core message without a body":    {product: namedArtemis, annotations: plain, properties: fromCore, origin: "q", caution: "BytesMessage"},
+		"a Client's letter without a body": {product: namedArtemis, to: "dead", isClients: true, annotations: plain, origin: "q"},
+		"an AMQP request":                  {product: namedArtemis, replyTo: "replies", annotations: movedOnArtemis("q"), origin: "q"},
+		"Artemis's letter with a key":      {product: namedArtemis, annotations: movedOnArtemis("q"), properties: map[string]any{"_AMQ_LVQ_NAME": "k"}, origin: "q", caution: "replace a newer value"},
+		"that key on a broker without":     {product: namedBrokerJ, isClients: true, properties: map[string]any{"_AMQ_LVQ_NAME": "k"}, origin: "q"},
 	}, func(t *testing.T, g *rig, row row) {
 		m := &amqp.Message{Value: "a", ApplicationProperties: map[string]any{}}
 		if row.isClients {
