@@ -148,10 +148,11 @@ func TestLettersOnArtemis(t *testing.T) {
 		rest := c.fillWithNumbers(t, dead, 30)
 		var replayed []string
 		for round := range 12 { // more than the broker's 10 deliveries
-			last := rest[len(rest)-2]
-			isChosen := func(l amqpjms.Letter) bool { return textIn(l.View) == last }
+			i := []int{1, 2, len(rest) - 2}[round%3] // the call leaves letters that it has not read, or that it holds
+			chosen := rest[i]
+			isChosen := func(l amqpjms.Letter) bool { return textIn(l.View) == chosen }
 			if round%2 == 0 {
-				replayed = append(replayed, last)
+				replayed = append(replayed, chosen)
 				require.Equal(t, 1, must(c.Replay(patiently(t), dead.destination, func(l amqpjms.Letter) (to amqpjms.Destination) {
 					if isChosen(l) {
 						return q.destination
@@ -161,7 +162,7 @@ func TestLettersOnArtemis(t *testing.T) {
 			} else {
 				require.Equal(t, 1, must(c.DropLetters(patiently(t), dead.destination, 1, isChosen)))
 			}
-			rest = slices.Delete(rest, len(rest)-2, len(rest)-1)
+			rest = slices.Delete(rest, i, i+1)
 			require.Equal(t, rest, c.letterTexts(t, dead), "round %d", round)
 		}
 		assert.Equal(t, replayed, c.takeTexts(t, q))

@@ -250,6 +250,17 @@ func TestCanceledListingOnClassicReadsOnToItsMarkers(t *testing.T) {
 	})
 }
 
+// Artemis can answer a drain after the session has ended, and such a frame ends the connection.
+func TestListingOnArtemisAwaitsTheAnswerToItsDrain(t *testing.T) {
+	withRigs(t, map[string]string{"Artemis": namedArtemis, "Broker-J": namedBrokerJ}, func(t *testing.T, g *rig, product string) {
+		g.broker.IgnoresDrain = func() bool { return true }
+		g.dialDeadQueue(product, 0)
+		began := time.Now()
+		require.ErrorIs(t, g.DeadLetters(g.within(time.Second), deadQueue(), func(amqpjms.Letter) error { return nil }), context.DeadlineExceeded)
+		require.Equal(t, product == namedArtemis, time.Since(began) > 2*time.Second)
+	})
+}
+
 func TestListingRefusesAQueueThatDelaysReturns(t *testing.T) {
 	withRigs(t, map[string]bool{"all": true, "returned": true, "failed": false}, func(t *testing.T, g *rig, refused bool) {
 		_, kind, _ := strings.Cut(t.Name(), "/")
