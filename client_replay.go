@@ -31,7 +31,8 @@ import (
 //
 // Artemis drops a letter that is replayed to a subscription (a multicast queue), and after a divert, its own letter can
 // have one as its Origin. It also drops a letter for ADDRESS::QUEUE if the address is wrong. Replay asks the broker, and
-// then moves nothing, or with a nil choose only the other letters. It can ask only if the user may manage the broker.
+// then moves nothing. If that queue is merely the Origin of some letters, those stay, the others move, and the error says
+// so. Replay can ask only if the user may manage the broker.
 //
 // Without its jms transformer, ActiveMQ Classic would give an OpenWire consumer a copy as encoded AMQP. So a letter that
 // came from another protocol stays, whatever choose returns, if it has expired or has failed in an OpenWire consumer. The
@@ -43,11 +44,11 @@ import (
 // A core or OpenWire consumer also sees what the broker's conversion adds, such as the JMS_AMQP_ properties. On Artemis it
 // sees a new JMSMessageID too, unless both it and the sender use OpenWire.
 //
-// A letter is removed only after its new queue has accepted it. So a crash or a lost
-// connection loses none, but can leave moved letters in both queues. Replay sends up to 64 letters before it waits for the
-// broker, so a lost connection can duplicate that many. It sends one at a time on ActiveMQ Classic, which could reorder
-// them, and from a quorum queue, where a lost connection would count toward the delivery limit of each. If ctx ends,
-// Replay waits up to 5 s more for the letters in flight, so that they are not duplicated.
+// A letter is removed only after its new queue has accepted it. So a crash or a lost connection loses none, but can leave
+// moved letters in both queues. Replay sends up to 64 letters before it waits for the broker, so a lost connection can
+// duplicate that many. It sends one at a time on ActiveMQ Classic, which could reorder them, and from a quorum queue, where a
+// lost connection would count toward the delivery limit of each. If ctx ends, Replay waits up to 5 s more for the letters in
+// flight, so that they are not duplicated.
 //
 // Replay holds the letters that stay until it has passed the last chosen one. On Artemis, a lost connection counts toward
 // their delivery limit, so Replay returns an error instead of holding a letter for which that has happened 8 times.
@@ -62,14 +63,17 @@ func (c *Client) Replay(ctx context.Context, queue Destination, choose func(Lett
 		case l.Caution == "":
 			to = l.Origin
 		default:
-			r.leave(1, l.Caution)
+			r.leave(1, errors.New(l.Caution))
 		}
 		if to.IsZero() {
 			return to, nil
 		}
 		err := l.checkTarget(to, queue)
-		if err != nil && choose == nil {
-			r.leave(1, asCause(err).Error())
+		switch {
+		case to != l.Origin:
+			r.named[to] = true
+		case err != nil:
+			r.leave(1, err)
 			return Destination{}, nil
 		}
 		return to, err
@@ -77,13 +81,13 @@ func (c *Client) Replay(ctx context.Context, queue Destination, choose func(Lett
 	if !isUsable(listErr) {
 		return 0, listErr
 	}
-	if err := r.checkAddresses(ctx, choose == nil); err != nil {
+	if err := r.checkAddresses(ctx); err != nil {
 		return 0, err
 	}
 	err = r.carryOut(ctx, "replayed", listErr)
 	if r.left > 0 {
-		err = errors.Join(err, fmt.Errorf("amqpjms: replayed %d of the %d letters in %s, and left %d with a caution; the first: %s",
-			r.removed, r.listed, quoteDestination(queue), r.left, r.caution))
+		err = errors.Join(err, fmt.Errorf("amqpjms: replayed %d of the %d letters in %s, and left %d with a caution; the first: %w",
+			r.removed, r.listed, quoteDestination(queue), r.left, asCause(r.caution)))
 	}
 	return r.removed, err
 }
@@ -133,19 +137,20 @@ type replay struct {
 	seed         maphash.Seed
 	plan         map[uint64][]Destination // one for each of the letters with that hash, in order; zero if it stays
 	targets      map[Destination]int      // how many letters each is to get
+	named        map[Destination]bool     // targets that are not just their letters' origins
 	convertsBack bool                     // see letterWalk
 
 	listed, chosen, tried, removed int
 
-	left    int    // letters that stay for a caution
-	caution string // the first
+	left    int   // letters that stay for a caution
+	caution error // the first
 
 	refusal error // the first one, after which the other letters may fare better
 	failure error // it ends the replay
 }
 
 func newReplay(c *Client, queue Destination) *replay {
-	return &replay{client: c, queue: queue, seed: maphash.MakeSeed(), plan: map[uint64][]Destination{}, targets: map[Destination]int{}}
+	return &replay{client: c, queue: queue, seed: maphash.MakeSeed(), plan: map[uint64][]Destination{}, targets: map[Destination]int{}, named: map[Destination]bool{}}
 }
 
 // list makes the plan. That has the letters that stay too, or they could take the place of chosen ones with the same hash.
@@ -170,7 +175,7 @@ func (r *replay) list(ctx context.Context, choose func(Letter) (Destination, err
 func isUsable(err error) bool { return err == nil || errors.Is(err, errUnlisted) }
 
 // leave counts n letters that stay although no choose has said so.
-func (r *replay) leave(n int, caution string) {
+func (r *replay) leave(n int, caution error) {
 	r.left, r.caution = r.left+n, cmp.Or(r.caution, caution)
 }
 
@@ -199,7 +204,7 @@ func (r *replay) carryOut(ctx context.Context, verb string, listErr error) error
 	case listErr == nil:
 		return nil
 	default:
-		err = listErr
+		err = fmt.Errorf("the queue may have more, which another call can reach: %w", asCause(listErr))
 	}
 	return fmt.Errorf("amqpjms: %s %d of the %d chosen letters: %w", verb, r.removed, r.chosen, asCause(err))
 }
@@ -225,9 +230,9 @@ func (l Letter) checkTarget(to, dead Destination) error {
 	return nil
 }
 
-// checkAddresses returns an error if Artemis says that it would accept the letters for some queue, and drop them. In a
-// default replay, it takes those letters out of the plan instead.
-func (r *replay) checkAddresses(ctx context.Context, isDefault bool) error {
+// checkAddresses returns an error if Artemis says that it would accept the letters for some queue, and drop them. If that queue
+// is only the letters' origin, the caller has made no mistake, so it takes those letters out of the plan instead.
+func (r *replay) checkAddresses(ctx context.Context) error {
 	if r.chosen == 0 {
 		return nil
 	}
@@ -237,12 +242,12 @@ func (r *replay) checkAddresses(ctx context.Context, isDefault bool) error {
 	}
 	for to, n := range r.targets {
 		err := k.checkArtemisQueue(to)
-		if err != nil && !isDefault || ctx.Err() != nil {
+		if err != nil && r.named[to] || ctx.Err() != nil {
 			return cmp.Or(err, ctx.Err())
 		}
 		if err != nil {
 			r.chosen -= n
-			r.leave(n, asCause(err).Error())
+			r.leave(n, err)
 			delete(r.targets, to)
 		}
 		if k.management.isSilent() { // only the next replay asks again

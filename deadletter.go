@@ -17,6 +17,7 @@ const (
 	propertyDeadLetterSentTo = "DeadLetterOriginalDestination"
 	propertyDeadLetterKind   = "DeadLetterSourceKind"
 	propertyDeadLetterTime   = "DeadLetterTime"
+	propertyDeadLetterSentAs = "DeadLetterOriginalDestinationKind"
 	propertyDeadLetterKey    = "DeadLetterLastValueKey"
 )
 
@@ -27,12 +28,13 @@ const (
 // The letter has no expiration, delay, schedule or delivery count. It also loses what [View.AppendResend] removes.
 // It has the mode that [Client.Resend] gives a copy, and gains these properties:
 //
-//	DeadLetterReason               up to 400 bytes of the reason's first paragraph, or "unknown" for nil
-//	DeadLetterSource               the name of c's Destination
-//	DeadLetterSourceKind           that Destination's kind, such as "queue" or "topic"
-//	DeadLetterTime                 now, as a long of milliseconds since 1970
-//	DeadLetterOriginalDestination  the name that the message was sent to, if that differs and the letter has room
-//	DeadLetterLastValueKey         on Artemis, the key _AMQ_LVQ_NAME, which is removed so that no letter replaces another
+//	DeadLetterReason                   up to 400 bytes of the reason's first paragraph, or "unknown" for nil
+//	DeadLetterSource                   the name of c's Destination
+//	DeadLetterSourceKind               that Destination's kind, such as "queue" or "topic"
+//	DeadLetterTime                     now, as a long of milliseconds since 1970
+//	DeadLetterOriginalDestination      the name that the message was sent to, if that differs and the letter has room
+//	DeadLetterOriginalDestinationKind  on RabbitMQ, "queue" if that name is a queue's
+//	DeadLetterLastValueKey             on Artemis, the key _AMQ_LVQ_NAME, which is removed so that no letter replaces another
 //
 // The kind is omitted for a queue of Artemis that a replay might not reach by that name; see [Letter.Origin].
 // For ActiveMQ Classic, the reason has a question mark in place of U+0000 and of each character above U+FFFF, such as an emoji.
@@ -117,7 +119,12 @@ func (l *letterhead) appendCopy(dst, original []byte) ([]byte, error) {
 	d := from.draft(&m, asDeadLetter, &l.from.Peer, l.now)
 	d.mode = l.mode
 	v := l.from.ViewRaw(&m, l.now)
-	return d.appendCopy(dst, &additions{to: l.to, properties: l.notes(v.replayKind(l.ownsAddress), v.lastValueKey())})
+	sentTo, _ := v.Destination()
+	way := wayBack{kind: v.replayKind(l.ownsAddress), lastValueKey: v.lastValueKey()}
+	if field, _ := v.text(FieldTo); field.v != "" && l.from.Peer.isRabbitMQ() {
+		way.wasSentToQueue = sentTo.Kind == Queue
+	}
+	return d.appendCopy(dst, &additions{to: l.to, properties: l.notes(way)})
 }
 
 // appendWrapped appends a new message with the notes, whose data body is the whole original. It notes no kind, and so has
@@ -130,12 +137,19 @@ func (l *letterhead) appendWrapped(dst, original []byte) ([]byte, error) {
 	if mayOverwrite(dst, original) {
 		dst = slices.Clip(dst) // so that Append allocates
 	}
-	notes := slices.DeleteFunc(l.notes(UnknownKind, ""), func(e Entry) bool { return e.Value == nil || e.Name == propertyDeadLetterSentTo })
+	notes := slices.DeleteFunc(l.notes(wayBack{}), func(e Entry) bool { return e.Value == nil || e.Name == propertyDeadLetterSentTo })
 	return Editor{}.Append(dst, s, &Message{Body: BytesBody(original), Properties: notes})
 }
 
+// A wayBack holds what only a replay needs to know of a letter's original.
+type wayBack struct {
+	kind           DestinationKind // of the source
+	lastValueKey   string
+	wasSentToQueue bool // otherwise a replay on RabbitMQ takes DeadLetterOriginalDestination for a topic
+}
+
 // notes returns the properties that a letter gains. An omitted note has no value, so it removes that of an earlier letter.
-func (l *letterhead) notes(kind DestinationKind, lastValueKey string) []Entry {
+func (l *letterhead) notes(way wayBack) []Entry {
 	note := func(name string, value any, isWanted bool) Entry {
 		if !isWanted {
 			value = nil
@@ -146,10 +160,11 @@ func (l *letterhead) notes(kind DestinationKind, lastValueKey string) []Entry {
 	return []Entry{
 		note(propertyDeadLetterReason, l.why, l.form <= withReasonAndSource),
 		note(propertyDeadLetterSource, cmp.Or(source.Name, source.Address), l.form <= withSourceOnly),
-		note(propertyDeadLetterKind, kind.String(), l.form <= withSourceOnly && kind != UnknownKind),
+		note(propertyDeadLetterKind, way.kind.String(), l.form <= withSourceOnly && way.kind != UnknownKind),
 		note(propertyDeadLetterTime, l.now.UnixMilli(), l.form == withAllNotes),
 		note(propertyDeadLetterSentTo, l.sentTo, l.form == withAllNotes && l.sentTo != ""),
-		note(propertyDeadLetterKey, lastValueKey, l.form <= withSourceOnly && lastValueKey != ""),
+		note(propertyDeadLetterSentAs, Queue.String(), l.form == withAllNotes && l.sentTo != "" && way.wasSentToQueue),
+		note(propertyDeadLetterKey, way.lastValueKey, l.form <= withSourceOnly && way.lastValueKey != ""),
 		{Name: propertyClassicCause}, // it would look like a later failure; see Letter.disagreesWith
 	}
 }
@@ -157,7 +172,7 @@ func (l *letterhead) notes(kind DestinationKind, lastValueKey string) []Entry {
 // removalOfNotes returns entries that remove the properties that say where and why a message has failed.
 func removalOfNotes() []Entry {
 	causeOnArtemis := Entry{Name: prefixOpenWire + propertyClassicCause} // it is noted when an OpenWire consumer gives up
-	return append((&letterhead{form: withoutNotes}).notes(UnknownKind, ""), causeOnArtemis)
+	return append((&letterhead{form: withoutNotes}).notes(wayBack{}), causeOnArtemis)
 }
 
 // lastValueKey returns the key by which a last-value queue of Artemis would replace the message, or "".
@@ -277,8 +292,9 @@ type Letter struct {
 	Reason string    // why it failed, or ""; Artemis, Classic and Broker-J rarely note that in their own letters
 	Time   time.Time // when it failed, or zero; Artemis, Classic and Broker-J rarely note that either
 
-	topic  string      // the name of its topic, if it is known to be a subscriber's
-	sentTo Destination // where the failed message was sent, as far as the letter says
+	topic     string      // the name of its topic, if it is known to be a subscriber's
+	sentTo    Destination // where the failed message was sent, as far as the letter says
+	disagrees bool        // see disagreesWith
 }
 
 // lastDeliveryReason is the reason of a safety copy that was made before its message was handled.
@@ -320,16 +336,13 @@ func (p *Peer) letterOf(v View, dead Destination) Letter {
 	if textOf(v.ApplicationProperty(propertyDeadLetterSource)) != "" {
 		brokers := l
 		kind = l.readClientNotes(p)
-		if l.disagreesWith(&brokers, dead) {
-			l.Caution = "it failed in " + quote(l.Source) + ", but the broker has moved it from another queue since then: name the queue that should get it"
-			return l
-		}
+		l.disagrees = l.disagreesWith(&brokers, dead)
 	}
 	switch name := p.plainName(kind.Named(l.Source)); {
 	case name == "":
 	case kind.IsTopic():
 		l.topic, _, _ = strings.Cut(name, "::")
-	case kind == Queue && name != p.plainName(dead) && p.namesOneQueue(name):
+	case kind == Queue && name != p.plainName(dead) && p.namesOneQueue(name) && !l.disagrees:
 		l.Origin = Queue.Named(name)
 	}
 	l.Caution = l.caution()
@@ -362,12 +375,14 @@ func (l *Letter) disagreesWith(brokers *Letter, dead Destination) bool {
 func (l *Letter) caution() string {
 	peer := &l.from().peer
 	switch {
+	case l.disagrees:
+		return "it failed in " + quote(l.Source) + ", but the broker has also moved it from another queue, where it may have failed later: name the queue that should get it"
 	case l.topic != "":
 		return "it was sent to a topic, which would deliver it to every subscriber: name a queue that your service consumes"
 	case l.Source == "" && peer.Product == productActiveMQ:
 		return "Classic does not say in which queue it failed: use the broker's own retry, or name that queue if its consumers use AMQP"
 	case l.Origin.IsZero():
-		return "its notes do not show a queue that a replay would reach: name the queue in which it failed"
+		return "it does not show a queue that a replay would reach: name the queue in which it failed"
 	case l.Reason == lastDeliveryReason:
 		return "its message may have succeeded: check that, and then choose the letter or drop it"
 	case l.ApplicationProperty(propertyDeadLetterKey).Exists():
@@ -439,10 +454,12 @@ func (l *Letter) readClientNotes(p *Peer) DestinationKind {
 	l.Reason = textOf(l.ApplicationProperty(propertyDeadLetterReason))
 	l.Time = timeOf(l.ApplicationProperty(propertyDeadLetterTime))
 	l.sentTo = Topic.Named(textOf(l.ApplicationProperty(propertyDeadLetterSentTo)))
-	for _, death := range l.deaths() {
-		if queue, _ := textFrom(death["queue"]); queue == l.sentTo.Name { // RabbitMQ has led the message from there to its source
-			l.sentTo.Kind = Queue
-		}
+	isThatQueue := func(death map[any]any) bool { // a stored letter can lack the kind
+		queue, _ := textFrom(death["queue"])
+		return queue == l.sentTo.Name
+	}
+	if kindOfWords(textOf(l.ApplicationProperty(propertyDeadLetterSentAs))) == Queue || slices.ContainsFunc(l.deaths(), isThatQueue) {
+		l.sentTo.Kind = Queue
 	}
 	kind := kindOfWords(textOf(l.ApplicationProperty(propertyDeadLetterKind)))
 	if kind == UnknownKind && l.Time.IsZero() && p.consumesOnlyQueues() { // stored letters can lack both notes

@@ -14,17 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// awaitLetters returns the letters of a queue, once there are n.
-func (s service) awaitLetters(t *testing.T, dead node, n int) []amqpjms.Letter {
-	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
-		if letters := s.letters(t, dead); len(letters) >= n || time.Now().After(deadline) {
-			require.Len(t, letters, n)
-			return letters
-		}
-	}
-}
-
 func TestReplayKeepsTheRoutingKeyOnRabbitMQ(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct{ name, exchange, topic string }{

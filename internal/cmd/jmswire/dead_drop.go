@@ -24,12 +24,15 @@ func deadDrop(s streams, args []string) int {
 	if code, ok := r.parse(args); !ok {
 		return code
 	}
-	selected, dropped := 0, 0
+	selected, withoutSource, dropped := 0, 0, 0
 	choose := func(l amqpjms.Letter) bool {
 		r.read.Add(1)
 		matches := r.selected.match(l)
 		if matches {
 			selected++
+		}
+		if matches && l.Source == "" {
+			withoutSource++
 		}
 		return matches
 	}
@@ -42,6 +45,9 @@ func deadDrop(s streams, args []string) int {
 		return err
 	})
 
+	if !deletes && withoutSource > 0 {
+		r.errorf("%s of the selection %s no known source, so make sure that this is not a work queue", letters(withoutSource), have(withoutSource))
+	}
 	read := int(r.read.Load())
 	summary := fmt.Appendf(nil, "%s dropped, %d stayed in %v\n", letters(dropped), read-dropped, r.queue.destination)
 	switch {

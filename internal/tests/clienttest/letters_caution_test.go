@@ -6,7 +6,9 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -158,16 +160,54 @@ func TestLetterOfAPlainSenderHasAnOriginIfArtemisConfirmsIt(t *testing.T) {
 	})
 }
 
-func TestDefaultReplayLeavesOnlyTheLettersThatArtemisWouldDrop(t *testing.T) {
-	withRig(t, func(t *testing.T, g *rig) {
+func TestReplayToOriginsLeavesOnlyTheLettersThatArtemisWouldDrop(t *testing.T) {
+	origin := func(l amqpjms.Letter) amqpjms.Destination { return l.Origin }
+	withRigs(t, map[string]func(amqpjms.Letter) amqpjms.Destination{"by default": nil, "by a function": origin}, func(t *testing.T, g *rig, choose func(amqpjms.Letter) amqpjms.Destination) {
 		g.manage(resources{"queue.sub routing": `["MULTICAST"]`, "queue.sub": `["news"]`})
 		g.dialDeadQueue(namedArtemis, 2)
 		g.store("dead", letterFrom("news::sub", "queue", "a"), letterFrom("q", "queue", "b"))
-		n, err := g.replay(nil)
+		n, err := g.replay(choose)
 		require.Equal(t, 1, n)
 		require.ErrorContains(t, err, "it is a subscription")
 		require.Equal(t, "a", g.storedTexts("dead"))
 		require.Equal(t, "b", g.storedTexts("q"))
+	})
+}
+
+func TestReplayOnRabbitMQKeepsTheQueueThatARelayedMessageNames(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dialDeadQueue(namedRabbit, 1)
+		g.store("/queues/q", &amqp.Message{Value: "a", Properties: &amqp.MessageProperties{To: new("/queues/intake")}})
+		require.NoError(t, <-g.consume(fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 1, DeadLetter: deadQueue()}, failFor("a", amqpjms.Permanent(io.EOF))))
+		require.Equal(t, 1, must(g.replay(nil)))
+		replayed := g.stored("/queues/q")[0]
+		require.Equal(t, "/queues/intake", *replayed.Properties.To)
+		require.Empty(t, replayed.ApplicationProperties)
+	})
+}
+
+// A swallowingConn discards what is written from the first acceptance on, as a frozen network does.
+type swallowingConn struct {
+	net.Conn
+	frozen *atomic.Bool
+}
+
+func (c swallowingConn) Write(b []byte) (int, error) {
+	if c.frozen.Load() || bytes.Contains(b, amqptest.Accepted()[:3]) {
+		c.frozen.Store(true)
+		return len(b), nil
+	}
+	return c.Conn.Write(b)
+}
+
+func TestDropFailsUnlessTheBrokerConfirmsIt(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.wrapSockets(func(c net.Conn) net.Conn { return swallowingConn{c, new(atomic.Bool)} })
+		g.dialDeadQueue(namedBrokerJ, 0)
+		g.storeLetters("dead", "a", "b")
+		_, err := g.DropLetters(g.within(time.Hour), deadQueue(), 1, func(l amqpjms.Letter) bool { return textIn(l.View) == "a" })
+		require.ErrorIs(t, err, amqpjms.ErrOutcomeUnknown)
+		g.crash()
 	})
 }
 

@@ -190,8 +190,9 @@ const (
 // noteGrouped keeps firstGroupAt for a grouped message that is sent to a receiver.
 func (r *receiver) noteGrouped() {
 	r.firstGroupAt = cmp.Or(r.firstGroupAt, math.MaxInt64)
+	wasIdle := len(r.unsettled) <= 1 // which is this message
 	r.conn.socket.down.afterArrival(func() {
-		if r.firstGroupAt == math.MaxInt64 || r.now()-r.lastGroupAt >= catchUpSilence {
+		if r.firstGroupAt == math.MaxInt64 || wasIdle && r.now()-r.lastGroupAt >= catchUpSilence {
 			r.firstGroupAt = r.now()
 		}
 		r.lastGroupAt = r.now()

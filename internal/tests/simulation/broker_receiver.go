@@ -24,7 +24,7 @@ type receiver struct {
 	nearLimit  bool              // its latest message was near the default limit of deliveries
 	sawRefusal bool              // of a commit with some of its messages
 
-	// firstGroupAt is when its first grouped message reached the Client, or the first after a catchUpSilence without one. It is
+	// firstGroupAt is when its first grouped message reached the Client, or the first after an idle catchUpSilence. It is
 	// 0 if none was sent, and MaxInt64 until one arrives.
 	firstGroupAt, lastGroupAt time.Duration
 }

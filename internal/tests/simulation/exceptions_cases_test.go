@@ -323,6 +323,16 @@ func orderCases() []exceptionCase {
 				b.r.firstGroupAt--
 				returnBehind(b)
 			},
+			"the consumer was busy during the silence": func(b *books) {
+				b.r.firstGroupAt--
+				b.r.unsettled = map[uint32]*entry{1: {message: b.earlier}, 2: {message: b.m}}
+				b.r.conn.socket.down.awaited = nil
+				b.r.noteGrouped()
+				for _, arrival := range b.r.conn.socket.down.awaited {
+					arrival.call()
+				}
+				returnBehind(b)
+			},
 		}},
 		{outputsFollowDelivery, classic(), func(b *books) {
 			b.in.transacted, b.earlier.returnedByRollback = true, true
