@@ -31,16 +31,19 @@ import (
 //
 // Artemis drops a letter that is replayed to a subscription (a multicast queue), and after a divert, its own letter can
 // have one as its Origin. It also drops a letter for ADDRESS::QUEUE if the address is wrong. Replay asks the broker, and
-// then moves nothing. If that queue is merely the Origin of some letters, those stay, the others move, and the error says
-// so. Replay can ask only if the user may manage the broker.
+// then moves nothing. It can ask only if the user may manage the broker.
+//
+// If Replay refuses a queue for any of these reasons, but that queue is merely the Origin of some letters, only those stay.
+// The others move, and the error says so.
 //
 // Without its jms transformer, ActiveMQ Classic would give an OpenWire consumer a copy as encoded AMQP. So a letter that
 // came from another protocol stays, whatever choose returns, if it has expired or has failed in an OpenWire consumer. The
 // error then matches [ErrUnsupported].
 //
 // A letter moves as by [Client.Resend], so it keeps its id, and loses its user-id on RabbitMQ and Broker-J, and any nested
-// AMQP 0-9-1 headers. It also loses its expiration and its DeadLetter properties. [View.Destination] returns its new queue,
-// or the topic from which it first came to that queue, by an exchange of RabbitMQ or a virtual topic of Classic.
+// AMQP 0-9-1 headers. It also loses its expiration and its DeadLetter properties. [View.Destination] returns its new queue.
+// But it returns what it did before the failure if the letter goes to its Origin on RabbitMQ, or to a queue of its virtual
+// topic on Classic.
 // A core or OpenWire consumer also sees what the broker's conversion adds, such as the JMS_AMQP_ properties. On Artemis it
 // sees a new JMSMessageID too, unless both it and the sender use OpenWire.
 //
@@ -94,8 +97,8 @@ func (c *Client) Replay(ctx context.Context, queue Destination, choose func(Lett
 
 // DropLetters deletes letters from a dead-letter queue for good. It first lists that queue as [Client.DeadLetters] does, and
 // calls choose once for each letter. It then deletes the letters for which choose has returned true. Letters that arrive
-// after the listing stay. It returns how many letters it has deleted, even with an error. If the connection was lost, some
-// of those may still be in the queue.
+// after the listing stay. It returns how many letters it has deleted, even with an error. If the connection was lost, or the
+// error matches [ErrOutcomeUnknown], some of those may still be in the queue.
 //
 // DropLetters deletes nothing if choose is nil, or returns true for more than limit letters. Nothing shows whether a queue
 // holds dead letters or work, so count the letters first, and pass that number.
@@ -204,7 +207,7 @@ func (r *replay) carryOut(ctx context.Context, verb string, listErr error) error
 	case listErr == nil:
 		return nil
 	default:
-		err = fmt.Errorf("the queue may have more, which another call can reach: %w", asCause(listErr))
+		err = fmt.Errorf("the queue may have more: %w", asCause(listErr))
 	}
 	return fmt.Errorf("amqpjms: %s %d of the %d chosen letters: %w", verb, r.removed, r.chosen, asCause(err))
 }

@@ -435,7 +435,7 @@ func (l *Letter) needsConversion() bool {
 }
 
 // shownAt returns the destination that the letter's copy for a queue shows. That is where the failed message was sent, if it
-// came to this queue by an exchange of RabbitMQ or a virtual topic of Classic, because a handler may choose its work by that
+// came to this queue on RabbitMQ, or by a virtual topic of Classic, because a handler may choose its work by that
 // name. Both brokers route the copy by its link alone.
 func (l *Letter) shownAt(queue Destination) Destination {
 	peer := &l.from().peer
