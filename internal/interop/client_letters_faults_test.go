@@ -66,7 +66,7 @@ func (s letterSite) testLetterThatFailsElsewhere(t *testing.T, sender, reader st
 	require.NoError(t, c.Resend(patiently(t), second.destination, c.takeOne(t, own, amqpjms.Destination{}, false), nil))
 	s.read(t, reader, second, brokers, 1, true)
 
-	assert.Zero(t, c.requireCaution(t, brokers, "the broker has moved it from another queue").Origin)
+	assert.Zero(t, c.requireCaution(t, brokers, "the broker has also moved it from another queue").Origin)
 	c.requireOnly(t, first)
 	require.Equal(t, 1, must(c.replayAllTo(patiently(t), brokers, second)))
 	c.requireOnly(t, second, "order")
