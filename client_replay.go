@@ -97,8 +97,8 @@ func (c *Client) Replay(ctx context.Context, queue Destination, choose func(Lett
 
 // DropLetters deletes letters from a dead-letter queue for good. It first lists that queue as [Client.DeadLetters] does, and
 // calls choose once for each letter. It then deletes the letters for which choose has returned true. Letters that arrive
-// after the listing stay. It returns how many letters it has deleted, even with an error. If the connection was lost, or the
-// error matches [ErrOutcomeUnknown], some of those may still be in the queue.
+// after the listing stay. It returns how many letters it has deleted, even with an error. After an error, some of those may
+// still be in the queue, because only the broker's last answer confirms the deletions.
 //
 // DropLetters deletes nothing if choose is nil, or returns true for more than limit letters. Nothing shows whether a queue
 // holds dead letters or work, so count the letters first, and pass that number.
