@@ -72,7 +72,8 @@ func TestStoppedJobNamesItsFailure(t *testing.T) {
 		g.publish("q", row.inputs...)
 		failed := false
 		ended := inBackground(func() error {
-			return g.ConsumeTx(g.within(20*time.Second), fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 3}, func(ctx context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+			// The deadline comes before the 20 s after which an attach counts as unanswered. If they tied, either could win.
+			return g.ConsumeTx(g.within(19*time.Second), fromQueue("q"), &amqpjms.ConsumeOptions{Limit: 3}, func(ctx context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
 				switch text := textIn(v); {
 				case text == "fails":
 					return fmt.Errorf("no luck: %w", net.ErrClosed)
