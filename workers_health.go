@@ -16,6 +16,7 @@ import (
 //     holds up its group or the window.
 //  3. A dead-letter or safety copy that has failed for stallLimit is a stall, whatever else finishes.
 //  4. Giving up counts as finishing, but a consumer that does nothing else for five minutes is unhealthy too.
+//  5. A message that waits as RetryAfter has asked is not failing, until new messages have had no chance for stallLimit.
 //
 // A lone failing message is excused because it is probably a poison message. A failing copy is never excused, because the
 // next poison message will be stuck too.
@@ -94,10 +95,12 @@ func (r *workRun) retire() {
 func (r *workRun) stall() error {
 	all, finished := r.failures.snapshot()
 	var copies, failing []failureRecord
+	starves := r.starvesNewMessages()
 	for _, f := range all {
 		switch {
 		case f.hasLasted(f.copySince) && !f.isHandledAfresh():
 			copies = append(copies, f)
+		case f.isWaitRequested && !starves:
 		case r.keepsFailing(f, finished), len(all) > 1 && f.held == nil && finished.lastBack.Sub(finished.firstBack) >= stallLimit:
 			failing = append(failing, f)
 		}
@@ -112,6 +115,16 @@ func (r *workRun) stall() error {
 	}
 	return fmt.Errorf("stalled: no message has finished for at least %v, while messages keep failing (%d); the last failure: %s",
 		stallLimit, len(failing), lastText(failing))
+}
+
+// starvesNewMessages reports whether retries have filled the window or taken all handlers for stallLimit. r.mu is held.
+func (r *workRun) starvesNewMessages() bool {
+	for t := range r.running {
+		if t.isFirstAttempt() {
+			return false
+		}
+	}
+	return !r.closedSince.IsZero() && time.Since(r.closedSince) >= stallLimit
 }
 
 // hasLasted reports whether trouble that began at since has lasted for stallLimit. The time after a message has left
@@ -228,7 +241,7 @@ func (e stuckError) Error() string { return string(e) }
 // beingRetried returns the held messages that have paused for a retry, oldest first. A batch's first message stands for
 // the batch. r.mu is held.
 func (r *workRun) beingRetried() (messages []*heldMessage) {
-	for _, t := range slices.Concat(slices.Collect(maps.Keys(r.running)), slices.Collect(maps.Keys(r.paused)), r.queue.resumed) {
+	for _, t := range slices.Concat(slices.Collect(maps.Keys(r.running)), slices.Collect(maps.Keys(r.paused)), r.queue.resumable()) {
 		if m := t.messages[0]; m.retryPauses > 0 && m.state.isHeld() {
 			messages = append(messages, m)
 		}
@@ -281,6 +294,8 @@ type failureRecord struct {
 	serial         uint64
 	finishesBefore uint64
 	text           string
+
+	isWaitRequested bool // by RetryAfter, in its last failure
 }
 
 // hasExpired reports whether the message has stayed away for so long that it is no longer this consumer's concern.
@@ -313,6 +328,11 @@ func (l *failureLog) noteArrival(m *heldMessage) {
 // run has given up on, it is the copy that has failed. noteFailure calls err's methods, so the run's lock must not be
 // held if err is the user's.
 func (l *failureLog) noteFailure(messages []*heldMessage, began time.Time, err error) {
+	l.noteFailureAndWait(messages, began, err, false)
+}
+
+// noteFailureAndWait is like noteFailure, and also records whether the handler has requested the wait that follows.
+func (l *failureLog) noteFailureAndWait(messages []*heldMessage, began time.Time, err error, isWaitRequested bool) {
 	if l == nil {
 		return
 	}
@@ -330,6 +350,7 @@ func (l *failureLog) noteFailure(messages []*heldMessage, began time.Time, err e
 		}
 		f.count++
 		f.last, f.serial, f.finishesBefore, f.text = time.Now(), l.failures, l.finished.count, text
+		f.isWaitRequested = isWaitRequested
 		l.held[m] = f
 	}
 }
