@@ -30,7 +30,7 @@ func goCommands() []goCommand {
 	return []goCommand{
 		{line: "go get " + module, then: "go list -deps " + module, want: `(?m)^github.com/Azure/go-amqp$`},
 		{line: "go list -m " + module, want: `amqpjms v0\.0\.1\n`},
-		{line: "go doc amqpjms.Groups", want: `A Groups decides`},
+		{line: "go doc " + module + " Groups", want: `A Groups decides`},
 		{line: "go install " + module + "/internal/cmd/jmswire@latest", then: "jmswire -version", want: `(?m)^jmswire.* v0\.0\.1`},
 		{line: "go work init . ../amqpjms", then: "go list -f {{.Module.Main}} " + module, want: `(?m)^true$`},
 		{line: "go install ./internal/cmd/jmswire", inClone: true, then: "jmswire help", want: `jmswire dead list`},
