@@ -92,7 +92,7 @@ func (c *classicKeeper) begin(ctx context.Context, w *letterWalk) error {
 		m.Type, m.CorrelationID = Some(typeMarker), NewID()
 		c.markers = append(c.markers, m.CorrelationID)
 		// Without a marker the listing fails at the end, but a replay can still make room.
-		_, err := w.client.Send(ctx, Producer{Destination: w.queue, Mode: mode, Priority: Some[uint8](0), NoMessageID: true}, m)
+		_, err := w.client.sendOne(ctx, nil, Producer{Destination: w.queue, Mode: mode, Priority: Some[uint8](0), NoMessageID: true}, m)
 		c.sendErr = cmp.Or(c.sendErr, err)
 	}
 	return nil

@@ -133,6 +133,19 @@ func callbacks() map[string]callback {
 		}
 		return rigURL
 	})
+	rows["Observe"] = callback{busy: true, use: func(g *rig, mistake func()) error {
+		g.options.Observe = func(ctx context.Context, _ *amqpjms.Operation) (context.Context, func(error)) {
+			mistake()
+			return ctx, nil
+		}
+		return g.dialAndConsume(rigURL, nil, accept)
+	}}
+	rows["Observe at the end"] = callback{busy: true, use: func(g *rig, mistake func()) error {
+		g.options.Observe = func(ctx context.Context, _ *amqpjms.Operation) (context.Context, func(error)) {
+			return ctx, func(error) { mistake() }
+		}
+		return g.dialAndConsume(rigURL, nil, accept)
+	}}
 	rows["DeadLetters"] = callback{reachesCaller: true, use: func(g *rig, mistake func()) error {
 		return g.dialed(rigURL).DeadLetters(g.within(time.Hour), amqpjms.Queue.Named("q"), func(amqpjms.Letter) error { mistake(); return nil })
 	}}
