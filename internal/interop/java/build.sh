@@ -6,7 +6,7 @@ inputs=$({ pwd && java -version 2>&1 && find build.sh pom.xml src -type f -exec 
 [ "$inputs" != "$(cat target/inputs 2>/dev/null)" ] || exit 0
 
 # Maven never removes a jar, so after a change of versions the class path would have both.
-rm -rf target/{inputs,classes,lib,openwire,warmup}
+rm -rf target/{inputs,agent,classes,lib,openwire,warmup}
 mvn --batch-mode --quiet compile
 
 # The ahead-of-time cache takes classes only from jars, and needs the same class path in every run.

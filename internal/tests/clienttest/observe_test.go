@@ -613,6 +613,14 @@ func TestCarrierNames(t *testing.T) {
 	}
 }
 
+// The keys are those of OpenTelemetry's B3 propagator for Go, and Java's names those of its B3Propagator.
+func TestCarrierReadsJavasNamesForB3(t *testing.T) {
+	for key, name := range map[string]string{"x-b3-traceid": "TraceId", "x-b3-spanid": "SpanId", "x-b3-sampled": "Sampled", "x-b3-flags": "Flags"} {
+		v := amqpjms.View{Message: &amqp.Message{ApplicationProperties: map[string]any{"X__dash__B3__dash__" + name: "1"}}}
+		require.Equal(t, "1", v.Carrier().Get(key), key)
+	}
+}
+
 func TestZeroCarrier(t *testing.T) {
 	for _, c := range []amqpjms.Carrier{{}, amqpjms.View{}.Carrier()} {
 		c.Set("traceparent", "new")

@@ -113,7 +113,7 @@ func TestReadmeCodeFits(t *testing.T) {
 	}
 }
 
-// Each Go block of the manual consists of consecutive lines of an example, the replier, a recipe or the
+// Each Go block of the manual consists of consecutive lines of an example, the replier, a recipe, the adapters or the
 // reference queue. TestManualHasWholePrograms checks the whole programs.
 func TestManualShowsCompiledCode(t *testing.T) {
 	t.Chdir(root)
@@ -123,8 +123,16 @@ func TestManualShowsCompiledCode(t *testing.T) {
 			compiled += unindented(source)
 		}
 	}
+	pages := manualPages(t)
+	if omittedFromModule("internal/adapters") {
+		pages["docs/operations.md"], _, _ = strings.Cut(pages["docs/operations.md"], "\n## Traces and metrics\n")
+	} else {
+		for _, source := range filesMatching(t, "internal/adapters/adapters.go", "internal/adapters/main.go") {
+			compiled += unindented(source)
+		}
+	}
 	blocks := 0
-	for path, page := range manualPages(t) {
+	for path, page := range pages {
 		for _, block := range markdownBlock.FindAllStringSubmatch(page, -1) {
 			if language, code := block[1], block[2]; language == "go" && (wholePrograms[path] == nil || !strings.HasPrefix(code, wholeProgram)) {
 				blocks++
@@ -204,12 +212,13 @@ func anchorsOf(page string) (anchors []string) {
 	return anchors
 }
 
-// omittedFromModule reports whether this is the module as Go downloads it, and the path is in the nested module
-// that Go leaves out. If a clone lacks that module, make test-store fails.
+// omittedFromModule reports whether this is the module as Go downloads it, and the path is in a nested module
+// that Go leaves out. If a clone lacks such a module, make test-store or make test-adapters fails.
 func omittedFromModule(path string) bool {
-	const nested = "internal/boltqueue/"
-	_, err := os.Stat(nested)
-	return os.IsNotExist(err) && strings.HasPrefix(filepath.ToSlash(path)+"/", nested)
+	return slices.ContainsFunc([]string{"internal/boltqueue/", "internal/adapters/"}, func(nested string) bool {
+		_, err := os.Stat(nested)
+		return os.IsNotExist(err) && strings.HasPrefix(filepath.ToSlash(path)+"/", nested)
+	})
 }
 
 // markdownPages returns the text of the repository's pages by their paths.

@@ -1,0 +1,127 @@
+// Command adapters holds the manual's adapters for OpenTelemetry and Prometheus. It is a module of its own, so that
+// amqpjms depends on neither.
+//
+// The program is the Go side of TestTraceFromJava in internal/interop. Its arguments are a broker's URL and a prefix for
+// the names of four queues. It answers two requests, and then prints its spans and its metrics.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/amqpjms/amqpjms"
+	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/propagation"
+	sdktrace "go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/sdk/trace/tracetest"
+	"go.opentelemetry.io/otel/trace"
+)
+
+// install sets up both adapters in options. It returns a recorder of the spans.
+func install(options *amqpjms.ClientOptions) *tracetest.SpanRecorder {
+	spans := tracetest.NewSpanRecorder()
+	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans))
+
+	otel.SetTracerProvider(provider)
+	otel.SetTextMapPropagator(propagation.NewCompositeTextMapPropagator(propagation.TraceContext{}, propagation.Baggage{}))
+	http.Handle("/metrics", promhttp.Handler())
+	options.Observe = func(ctx context.Context, op *amqpjms.Operation) (context.Context, func(error)) {
+		ctx, endSpan := traced(ctx, op)
+		ctx, endTimer := measured(ctx, op)
+		return ctx, func(err error) { endTimer(err); endSpan(err) }
+	}
+	return spans
+}
+
+// metrics returns the page that Prometheus would read.
+func metrics() string {
+	page := httptest.NewRecorder()
+	http.DefaultServeMux.ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	return page.Body.String()
+}
+
+func main() {
+	ctx := context.Background()
+	var options amqpjms.ClientOptions
+	spans := install(&options)
+	client, err := amqpjms.Dial(ctx, os.Args[1], &options)
+	if err != nil {
+		log.Fatal(err)
+	}
+	if err := errors.Join(serve(ctx, client, os.Args[2]), client.Close(ctx)); err != nil {
+		log.Fatal(err)
+	}
+	for _, s := range spans.Ended() {
+		var links []trace.SpanID
+		for _, l := range s.Links() {
+			links = append(links, l.SpanContext.SpanID())
+		}
+		err := json.NewEncoder(os.Stdout).Encode(map[string]any{
+			"name": s.Name(), "traceId": s.SpanContext().TraceID(), "spanId": s.SpanContext().SpanID(), "parentSpanId": s.Parent().SpanID(), "linked": links,
+		})
+		if err != nil {
+			log.Fatal(err)
+		}
+	}
+	fmt.Print(metrics())
+}
+
+// serve passes two requests through a retry, a batch and a transaction, and answers them. Each step has a queue.
+func serve(ctx context.Context, client *amqpjms.Client, prefix string) error {
+	queue := func(step string) amqpjms.Destination { return amqpjms.Queue.Named(prefix + step) }
+	from := func(step string) amqpjms.Consumer { return amqpjms.Consumer{Destination: queue(step)} }
+	next := func(v amqpjms.View) *amqpjms.Message { // a new message, which has only the trace that the adapter gives it
+		m := amqpjms.NewText("next")
+		m.ReplyTo, _ = v.ReplyTo()
+		return m
+	}
+	two := &amqpjms.ConsumeOptions{Limit: 2}
+
+	err := client.Consume(ctx, from("retry"), two, func(ctx context.Context, v amqpjms.View) error {
+		if v.Attempt() == 1 {
+			return amqpjms.RetryAfter(time.Millisecond, errors.New("not yet"))
+		}
+		if got, want := v.Carrier().Get("x-b3-traceid"), trace.SpanContextFromContext(ctx).TraceID().String(); got != want {
+			log.Fatalf("the key with hyphens has the trace %q, want %q", got, want)
+		}
+		_, err := client.Send(ctx, amqpjms.Producer{Destination: queue("batch")}, next(v))
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	oneBatch := &amqpjms.ConsumeOptions{Limit: 2, Batch: 2, Held: 2, BatchWait: time.Minute}
+	err = client.ConsumeBatches(ctx, from("batch"), oneBatch, func(ctx context.Context, vs []amqpjms.View) (err error) {
+		for _, v := range vs {
+			err = errors.Join(err, client.Resend(ctx, queue("tx"), v, nil))
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	last := from("reply")
+	err = client.ConsumeTx(ctx, from("tx"), two, func(_ context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+		_, err := tx.Send(amqpjms.Producer{Destination: last.Destination}, next(v))
+		return err
+	})
+	if errors.Is(err, amqpjms.ErrUnsupported) { // RabbitMQ
+		last = from("tx")
+	} else if err != nil {
+		return err
+	}
+
+	return client.Consume(ctx, last, two, func(ctx context.Context, v amqpjms.View) error {
+		return client.Reply(ctx, v, amqpjms.NewText("done"))
+	})
+}
