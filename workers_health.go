@@ -328,15 +328,11 @@ func (l *failureLog) noteArrival(m *heldMessage) {
 // run has given up on, it is the copy that has failed. noteFailure calls err's methods, so the run's lock must not be
 // held if err is the user's.
 func (l *failureLog) noteFailure(messages []*heldMessage, began time.Time, err error) {
-	l.noteFailureAndWait(messages, began, err, false)
-}
-
-// noteFailureAndWait is like noteFailure, and also records whether the handler has requested the wait that follows.
-func (l *failureLog) noteFailureAndWait(messages []*heldMessage, began time.Time, err error, isWaitRequested bool) {
 	if l == nil {
 		return
 	}
 	text := escapeControls(summary(err)) // a handler's error can quote the sender
+	isWaitRequested := messages[0].owedWait > 0
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.failures++
@@ -344,6 +340,9 @@ func (l *failureLog) noteFailureAndWait(messages []*heldMessage, began time.Time
 		f, known := l.held[m]
 		if !known {
 			f = failureRecord{held: m, arrival: m.arrival, since: began}
+		}
+		if f.isWaitRequested && !isWaitRequested { // the trouble begins only now
+			f.count, f.since = 0, began
 		}
 		if m.err != nil && f.copySince.IsZero() {
 			f.copySince = began

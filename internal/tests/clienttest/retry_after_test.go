@@ -389,3 +389,83 @@ func TestAttemptInASplitBatch(t *testing.T) {
 		require.Equal(t, []string{"good1", "bad1", "good2", "bad2"}, seen)
 	})
 }
+
+// Each refused commit returns the waiting message to the broker too.
+func TestRequestedWaitOutlastsRefusedCommitsOfOthers(t *testing.T) {
+	withTxRig(t, func(t *testing.T, g *rig) {
+		g.broker.Commit = refuseCommits
+		g.dial()
+		g.publish("q", "waits", "poison")
+		began := time.Now()
+		var calls []string
+		settled := map[string]int{}
+		o := amqpjms.ConsumeOptions{Limit: 2, Attempts: 3, Settled: func(v amqpjms.View, _ error) { settled[textIn(v)] = v.Attempt() }}
+		require.NoError(t, <-g.consumeTx(o, func(ctx context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+			if textIn(v) == "waits" {
+				if calls = append(calls, fmt.Sprint(v.Attempt(), " at ", time.Since(began).Truncate(time.Minute))); v.Attempt() < 3 {
+					return amqpjms.RetryAfter(10*time.Minute, io.EOF)
+				}
+			}
+			return relay(ctx, tx, v)
+		}))
+		require.Equal(t, []string{"1 at 0s", "2 at 10m0s", "3 at 20m0s"}, calls)
+		require.Equal(t, []string{"waits"}, g.queued("out"))
+		require.Equal(t, map[string]int{"waits": 3, "poison": 3}, settled)
+	})
+}
+
+func TestDueMessageDoesNotWaitForABatchToFill(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", "waits", "waits too")
+		inBackground(func() error {
+			return everyConsumeKind()["ConsumeBatches"](g, amqpjms.ConsumeOptions{Held: 10, BatchWait: time.Hour}, func(v amqpjms.View) error {
+				if strings.HasPrefix(textIn(v), "waits") && v.Attempt() == 1 {
+					return amqpjms.RetryAfter(5*time.Second, io.EOF)
+				}
+				fmt.Fprint(&g.handled, textIn(v))
+				return nil
+			})
+		})
+		g.publish("q", "new")
+		synctest.Sleep(4 * time.Second)
+		require.Empty(t, g.handled.String())
+		synctest.Sleep(2 * time.Second)
+		require.Equal(t, "new waits waits too", g.handled.String())
+	})
+}
+
+func TestFailureAfterARequestedWaitStartsItsOwnTime(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", "1", "2")
+		g.consume(fromQueue("q"), nil, func(_ context.Context, v amqpjms.View) error {
+			if v.Attempt() == 1 {
+				return amqpjms.RetryAfter(10*time.Minute, io.EOF)
+			}
+			return io.EOF
+		})
+		synctest.Sleep(10*time.Minute + 25*time.Second)
+		require.NoError(t, g.Status().Err)
+		synctest.Sleep(10 * time.Second)
+		require.ErrorContains(t, g.Status().Err, "stalled")
+	})
+}
+
+// The broker no longer has the message, so waiting beyond Grace would lose it.
+func TestStopRetriesAWaitingPreSettledMessage(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", "1")
+		from := fromQueue("q")
+		from.PreSettled = true
+		var seen []int
+		require.NoError(t, g.Consume(g.within(7*time.Second), from, nil, func(_ context.Context, v amqpjms.View) error {
+			if seen = append(seen, v.Attempt()); v.Attempt() < 3 {
+				return amqpjms.RetryAfter(time.Hour, io.EOF)
+			}
+			return nil
+		}))
+		require.Equal(t, []int{1, 2, 3}, seen)
+	})
+}
