@@ -104,8 +104,12 @@ func (c Carrier) Keys() []string {
 // property returns a property as it would be sent.
 func (c Carrier) property(name string) Value {
 	for _, e := range c.outgoing.properties() {
-		if e.Name == name {
-			return valueIn([]Entry{e}, name)
+		switch {
+		case e.Name != name:
+		case removes(e.Value):
+			return Value{}
+		default:
+			return ValueOf(name, e.Value)
 		}
 	}
 	return c.received.ApplicationProperty(name)

@@ -523,6 +523,17 @@ func TestSendAllDropsOnlyTheTraceThatDoesNotFit(t *testing.T) {
 	})
 }
 
+func TestOversizedResendKeepsItsRemovals(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.options.Observe = injecting("traceparent", strings.Repeat("x", 1000))
+		g.answer("out", amqptest.Answer{MaxMessage: 1000})
+		g.dial()
+		o := &amqpjms.ResendOptions{Properties: []amqpjms.Entry{{Name: "traceparent"}}}
+		require.NoError(t, g.Resend(t.Context(), amqpjms.Queue.Named("out"), receivedAs(traced()), o))
+		g.requireOnlyOutput(map[string]any{"region": "north"})
+	})
+}
+
 func TestInjectionCannotFillATransaction(t *testing.T) {
 	withTxRig(t, func(t *testing.T, g *rig) {
 		g.options.Observe = injecting("baggage", strings.Repeat("x", 8<<10))
