@@ -3,6 +3,7 @@
 package interop
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"os/exec"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/amqpjms/amqpjms"
 	"github.com/stretchr/testify/require"
 )
 
@@ -98,6 +100,32 @@ func TestTraceFromJava(t *testing.T) {
 			require.Len(t, named["process batch"], 1)
 			require.ElementsMatch(t, []string{named["send batch"][0].SpanID, named["send batch"][1].SpanID}, named["process batch"][0].Linked)
 			require.Contains(t, goOutput, fmt.Sprintf(`_count{destination="%sretry",failed="true",operation="process"} 2`, s.name))
+		})
+	}
+}
+
+// A Carrier takes at most 16 KiB, which every broker must store and deliver.
+func TestTraceOfLargestSize(t *testing.T) {
+	t.Parallel()
+	baggage := strings.Repeat("x", 16<<10-100)
+	for _, b := range installed() {
+		t.Run(b.name, func(t *testing.T) {
+			s := b.site(t)
+			q, _ := s.withDeadLetters(t, s.name, "quorum")
+			client := s.serviceWith(t, amqpjms.ClientOptions{Observe: func(ctx context.Context, op *amqpjms.Operation) (context.Context, func(error)) {
+				for _, c := range op.Outgoing {
+					c.Set("baggage", baggage)
+				}
+				return ctx, nil
+			}})
+			_, err := client.Send(patiently(t), amqpjms.Producer{Destination: q.destination}, amqpjms.NewText("hello"))
+			require.NoError(t, err)
+			var got string
+			require.NoError(t, client.Consume(patiently(t), q.consumer(), &amqpjms.ConsumeOptions{Limit: 1}, func(_ context.Context, v amqpjms.View) error {
+				got = v.Carrier().Get("baggage")
+				return nil
+			}))
+			require.True(t, got == baggage, "got %d bytes of baggage", len(got))
 		})
 	}
 }
