@@ -97,6 +97,9 @@ func (r *workRun) stall() error {
 	var copies, failing []failureRecord
 	starves := r.starvesNewMessages()
 	for _, f := range all {
+		if !starves {
+			f.since = f.since.Add(f.waited)
+		}
 		switch {
 		case f.hasLasted(f.copySince) && !f.isHandledAfresh():
 			copies = append(copies, f)
@@ -295,7 +298,8 @@ type failureRecord struct {
 	finishesBefore uint64
 	text           string
 
-	isWaitRequested bool // by RetryAfter, in its last failure
+	isWaitRequested bool          // by RetryAfter, in its last failure
+	waited          time.Duration // in the requested waits that are over
 }
 
 // hasExpired reports whether the message has stayed away for so long that it is no longer this consumer's concern.
@@ -332,7 +336,7 @@ func (l *failureLog) noteFailure(messages []*heldMessage, began time.Time, err e
 		return
 	}
 	text := escapeControls(summary(err)) // a handler's error can quote the sender
-	isWaitRequested := messages[0].owedWait > 0
+	isWaitRequested := messages[0].hasRequestedWait()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.failures++
@@ -341,8 +345,8 @@ func (l *failureLog) noteFailure(messages []*heldMessage, began time.Time, err e
 		if !known {
 			f = failureRecord{held: m, arrival: m.arrival, since: began}
 		}
-		if f.isWaitRequested && !isWaitRequested { // the trouble begins only now
-			f.count, f.since = 0, began
+		if f.isWaitRequested {
+			f.waited += began.Sub(f.last)
 		}
 		if m.err != nil && f.copySince.IsZero() {
 			f.copySince = began

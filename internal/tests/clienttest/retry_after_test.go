@@ -270,6 +270,7 @@ func TestHealthDuringRequestedWaits(t *testing.T) {
 		"retries take every handler": {inputs: repeated("waits briefly, and hangs", 3), isStalled: true},
 		"others fail plainly":        {inputs: []string{"waits", "fails", "fails too"}, isStalled: true},
 		"it fails plainly later":     {inputs: repeated("waits briefly, then fails", 2), isStalled: true},
+		"both kinds fill Held":       {options: amqpjms.ConsumeOptions{Held: 2}, inputs: repeated("alternates briefly", 2), isStalled: true},
 		"it is handed back":          {inputs: repeated("is handed back", 2), isStalled: true},
 	}, func(t *testing.T, g *rig, row row) {
 		g.dial()
@@ -284,7 +285,7 @@ func TestHealthDuringRequestedWaits(t *testing.T) {
 				return nil
 			case has("handed back"):
 				return amqpjms.RetryAfter(time.Hour, amqpjms.ErrRedeliver)
-			case has("fails") && (!has("then") || v.Attempt() > 1):
+			case has("alternates") && v.Attempt()%2 == 0, has("fails") && (!has("then") || v.Attempt() > 1):
 				return io.EOF
 			case has("briefly"):
 				return amqpjms.RetryAfter(3*time.Second, io.EOF)
@@ -454,7 +455,12 @@ func TestFailureAfterARequestedWaitStartsItsOwnTime(t *testing.T) {
 
 // The broker no longer has the message, so waiting beyond Grace would lose it.
 func TestStopRetriesAWaitingPreSettledMessage(t *testing.T) {
-	withRig(t, func(t *testing.T, g *rig) {
+	type row struct{ wait, took time.Duration }
+	withRigs(t, map[string]row{
+		"waits that outlast Grace end early": {time.Hour, 7 * time.Second},
+		"others are kept":                    {11 * time.Second, 22 * time.Second},
+	}, func(t *testing.T, g *rig, row row) {
+		began := time.Now()
 		g.dial()
 		g.publish("q", "1")
 		from := fromQueue("q")
@@ -462,10 +468,11 @@ func TestStopRetriesAWaitingPreSettledMessage(t *testing.T) {
 		var seen []int
 		require.NoError(t, g.Consume(g.within(7*time.Second), from, nil, func(_ context.Context, v amqpjms.View) error {
 			if seen = append(seen, v.Attempt()); v.Attempt() < 3 {
-				return amqpjms.RetryAfter(time.Hour, io.EOF)
+				return amqpjms.RetryAfter(row.wait, io.EOF)
 			}
 			return nil
 		}))
 		require.Equal(t, []int{1, 2, 3}, seen)
+		require.Equal(t, row.took, time.Since(began).Truncate(time.Second))
 	})
 }
