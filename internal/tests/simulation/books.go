@@ -104,6 +104,10 @@ type jobRecord struct {
 	lost           map[*message]int    // how often it has held a message when its link was lost
 	unanswered     map[*message]int    // commits of a message whose answer has not reached it
 	deliveryCounts map[*message]int    // with which it last got each message
+	deliveries     map[*byte]*delivery // see deliveryOf
+	calls          map[*message]int    // of its handler
+	waiting        map[*message]bool   // those whose present delivery waits after RetryAfter
+	forgotten      *message            // see noteLeave
 	started        int                 // calls of its handler
 	busy           int                 // calls of its handler that have not returned
 	finished       int                 // runs of its handler, for each message of a batch
@@ -115,6 +119,7 @@ type jobRecord struct {
 	setAside       int                 // how many of those were undeliverable here
 	lastLink       *receiver
 	hasLostLink    bool // and has attached again, even if the broker has yet to notice the loss
+	hadRefusal     bool // of a commit
 	returned       bool
 	endedEarly     bool // with an error, or perhaps by its Limit
 	overran        bool // it has returned ErrGraceOverrun
@@ -123,7 +128,8 @@ type jobRecord struct {
 
 func newJobRecord() jobRecord {
 	return jobRecord{running: map[string]*message{}, lastSucceeded: map[*message]bool{}, goesOnWithout: map[*message]bool{},
-		lost: map[*message]int{}, unanswered: map[*message]int{}, deliveryCounts: map[*message]int{}, unreported: map[result]int{}}
+		lost: map[*message]int{}, unanswered: map[*message]int{}, deliveryCounts: map[*message]int{}, unreported: map[result]int{},
+		deliveries: map[*byte]*delivery{}, calls: map[*message]int{}, waiting: map[*message]bool{}}
 }
 
 // noteCommit notes that the inputs of a transaction wait for the answer to its commit. Call answered when that arrives.
@@ -172,6 +178,7 @@ func (w *world) noteDelivery(r *receiver, e *entry) {
 		return
 	}
 	r.job.deliveryCounts[e.message] = e.returns
+	delete(r.job.waiting, e.message)
 	if r.job.goesOnWithout[e.message] {
 		delete(r.job.goesOnWithout, e.message)
 		for _, other := range r.unsettled {

@@ -166,6 +166,9 @@ func (r *receiver) leave() {
 			r.job.lost[e.message]++
 		}
 	}
+	if r.job != nil && !r.wasLost() {
+		r.noteLeave()
+	}
 	counts := !r.quirks.countsSomeLosses || r.chance.oneIn(2) && r.wasLost()
 	if r.quirks.countsOnlyLosses {
 		counts = r.wasLost()

@@ -61,7 +61,7 @@ func (t *transaction) commit() protocol.State {
 	if slices.ContainsFunc(t.posted, func(a *arrival) bool { return a.queue.kind == unstorable }) {
 		t.end("is refused")
 		for _, r := range t.retired {
-			r.sawRefusal = true
+			r.sawRefusal, r.job.hadRefusal = true, true
 		}
 		t.giveBack()
 		return protocol.State{Outcome: protocol.Rejected, Condition: "amqp:transaction:rollback"}
@@ -74,6 +74,7 @@ func (t *transaction) commit() protocol.State {
 	}
 	splits := slices.ContainsFunc(t.posted, (*arrival).hasBadSchedule)
 	for _, r := range t.retired {
+		r.job.hadRefusal = r.job.hadRefusal || splits
 		if e := r.unsettled[r.delivery]; e != nil && splits {
 			e.splitFor = append(e.splitFor, r.receiver)
 		}

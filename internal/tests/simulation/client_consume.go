@@ -86,8 +86,19 @@ func (j *job) handle(ctx context.Context, tx *amqpjms.Tx, views ...amqpjms.View)
 		}
 		batch, takes = append(batch, m), max(takes, m.takes)
 	}
-	c.locked(func() { c.judgeStart(j, batch) })
-	defer c.locked(func() { c.judgeFinish(j, batch, err) })
+	var wait time.Duration
+	c.locked(func() {
+		c.judgeStart(j, batch)
+		for i, m := range batch {
+			c.judgeAttempt(j, j.deliveryOf(m, views[i]), views[i].Attempt(), batch)
+		}
+	})
+	defer c.locked(func() {
+		c.judgeFinish(j, batch, err)
+		for i, m := range batch {
+			c.noteAttempt(j, j.deliveryOf(m, views[i]), err, wait)
+		}
+	})
 	if takes < time.Second {
 		takes *= time.Duration(j.slowness)
 	}
@@ -96,10 +107,26 @@ func (j *job) handle(ctx context.Context, tx *amqpjms.Tx, views ...amqpjms.View)
 	} else if err := pause(ctx, takes); err != nil {
 		return err // which is not the fault of a message
 	}
-	for i := 0; i < len(batch) && err == nil; i++ {
-		err = j.work(ctx, tx, batch[i], views[i])
+	for i, m := range batch {
+		if err := j.work(ctx, tx, m, views[i]); err != nil {
+			wait = m.wait
+			return m.withWait(err)
+		}
 	}
-	return err
+	return nil
+}
+
+// withWait returns a handler's failure with the wait that the message's plan requests.
+func (m *message) withWait(err error) error {
+	switch {
+	case m.wait == 0:
+		return err
+	case handsBack(err), errors.Is(err, amqpjms.ErrPermanent): // these win, or else the work would not end in time
+		return amqpjms.RetryAfter(100*workLimit, err)
+	case m.givesNoReason:
+		return amqpjms.RetryAfter(m.wait, nil)
+	}
+	return fmt.Errorf("%w", amqpjms.RetryAfter(m.wait, err))
 }
 
 // work does what the plan of a message says, and notes a failure against it.

@@ -19,7 +19,7 @@
 //	quirks.go     how the products differ, and the evidence for each quirk
 //	broker*.go    queues, transactions and limits, on the frames of internal/amqptest/protocol
 //	books*.go     what has happened to each message, queue and call of Consume
-//	judge*.go     the six rules, which judge.go lists
+//	judge*.go     the seven rules, which judge.go lists
 //	exceptions.go what the judge allows because it is a documented limit, with the words that state it
 //	trace.go      the events that a failure prints
 //

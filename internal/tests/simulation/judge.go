@@ -2,7 +2,7 @@ package simulation
 
 import "fmt"
 
-// A rule is one of the six things that the judge checks. Each has one or more files judge_*.go.
+// A rule is one of the seven things that the judge checks. Each has one or more files judge_*.go.
 type rule string
 
 const (
@@ -12,6 +12,7 @@ const (
 	groupsInOrder   rule = "4 (groups keep their order)"
 	workEnds        rule = "5 (all work ends, and leaves nothing open)"
 	copiesAreRight  rule = "6 (a message that the broker would delete has one safety copy)"
+	retriesAreRight rule = "7 (retries keep to their waits and to Attempts, and are counted)"
 )
 
 // A finding is a breach of a rule.

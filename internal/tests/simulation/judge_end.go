@@ -204,6 +204,7 @@ func (w *world) judgeEnd() {
 		for _, j := range c.jobs {
 			w.judgeLimit(j)
 			w.judgeReports(j)
+			w.judgeForgotten(j)
 		}
 	}
 	for _, m := range w.messages {

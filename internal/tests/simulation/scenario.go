@@ -109,9 +109,18 @@ type message struct {
 	outputs   []*message
 	reply     *message
 
+	// These are for a handler that returns its failures with RetryAfter.
+	wait          time.Duration // 0 for another handler
+	givesNoReason bool          // it passes a nil error
+
 	input   *message // whose handler sends this message, or nil
 	content content
 	record
+}
+
+// isForHandler reports whether a message goes to a queue that Clients consume.
+func (m *message) isForHandler() bool {
+	return m.to != nil && (m.to.kind == input || m.to.kind == direct)
 }
 
 // A clientPlan is the life of one Client.

@@ -43,6 +43,7 @@ func choose(seed int) *scenario {
 	c.chooseSafety()
 	c.chooseBrokerFaults()
 	c.chooseBlockedLetters()
+	c.chooseWaits()
 	c.chance = c.dice
 	return &c.scenario
 }
@@ -58,7 +59,7 @@ func (c *chooser) chooseWrapping() {
 		return
 	}
 	for _, m := range c.messages {
-		if m.to != nil && (m.to.kind == input || m.to.kind == direct) && c.oneIn(10) {
+		if m.isForHandler() && c.oneIn(10) {
 			m.handBacks = c.between(1, 6)
 		}
 	}
