@@ -19,6 +19,7 @@ type record struct {
 	seen         bool   // the broker has got a transfer of it
 	refused      bool   // the broker has rejected it for a reason of its own
 	bounced      bool   // the broker has rejected it only because it had waited for room
+	mayLackTrace bool   // a hook has not returned after setting its trace key
 	arrivals     int    // how often its queue has taken it for good
 	deadLetters  int    // how often a dead-letter or safety queue has, as it was given up
 	hasLastCopy  bool   // a safety queue has the copy of its last delivery
@@ -104,7 +105,7 @@ type jobRecord struct {
 	lost           map[*message]int    // how often it has held a message when its link was lost
 	unanswered     map[*message]int    // commits of a message whose answer has not reached it
 	deliveryCounts map[*message]int    // with which it last got each message
-	deliveries     map[*byte]*delivery // see deliveryOf
+	deliveries     map[*byte]*delivery // see deliveryKey
 	calls          map[*message]int    // of its handler
 	waiting        map[*message]bool   // those whose present delivery waits after RetryAfter
 	forgotten      *message            // see noteLeave

@@ -68,6 +68,7 @@ func (q *queue) store(e *entry) {
 		q.judgeLetter(q, e)
 	} else {
 		q.judgeArrival(q, e.message)
+		q.judgeTrace(e)
 	}
 	q.places++
 	e.place, q.ready = q.places, append(q.ready, e)

@@ -25,13 +25,16 @@ type client struct {
 	disturbedUntil   time.Duration // by a fault of any connection; calls that overlap it may fail
 
 	jobs                   map[string]*job // by name
+	operations             []*operation
+	processing             map[*byte]*operation // the last one of each delivery that was first in its batch; see deliveryKey
 	callsLeft              int
 	openCalls              map[*call]bool // those of them that have begun
 	stopping, killed, gone bool
 }
 
 func (w *world) newClient(plan *clientPlan) *client {
-	c := &client{world: w, clientPlan: plan, jobs: map[string]*job{}, callsLeft: len(plan.calls), openCalls: map[*call]bool{}}
+	c := &client{world: w, clientPlan: plan, jobs: map[string]*job{}, callsLeft: len(plan.calls), openCalls: map[*call]bool{},
+		processing: map[*byte]*operation{}}
 	for _, f := range w.faults {
 		if f.client == plan {
 			c.faults = append(c.faults, &f)
@@ -96,6 +99,9 @@ func (c *client) live(life context.Context) {
 func (c *client) connect(life context.Context) bool {
 	options := &amqpjms.ClientOptions{ClientID: c.id, DialContext: c.dial, Conn: amqp.ConnOptions{MaxSessions: c.maxSessions},
 		AssumeScheduler: true, Logger: slog.New(logTracer{client: c})}
+	if c.hook != nil {
+		options.Observe = c.observe
+	}
 	// Small frames flow in both directions.
 	options.Conn.MaxFrameSize = uint32(min(c.maxFrame, 64<<10))
 	if c.quirks.passesOutcomes { // a router, which announces no features

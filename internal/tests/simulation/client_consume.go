@@ -87,13 +87,16 @@ func (j *job) handle(ctx context.Context, tx *amqpjms.Tx, views ...amqpjms.View)
 		batch, takes = append(batch, m), max(takes, m.takes)
 	}
 	var wait time.Duration
+	var op *operation
 	c.locked(func() {
+		op = c.judgeProcess(ctx, batch[0], views)
 		c.judgeStart(j, batch)
 		for i, m := range batch {
 			c.judgeAttempt(j, j.deliveryOf(m, views[i]), views[i].Attempt(), batch)
 		}
 	})
 	defer c.locked(func() {
+		op.returned, op.result = true, err
 		c.judgeFinish(j, batch, err)
 		for i, m := range batch {
 			c.noteAttempt(j, j.deliveryOf(m, views[i]), err, wait)

@@ -19,7 +19,7 @@
 //	quirks.go     how the products differ, and the evidence for each quirk
 //	broker*.go    queues, transactions and limits, on the frames of internal/amqptest/protocol
 //	books*.go     what has happened to each message, queue and call of Consume
-//	judge*.go     the seven rules, which judge.go lists
+//	judge*.go     the eight rules, which judge.go lists
 //	exceptions.go what the judge allows because it is a documented limit, with the words that state it
 //	trace.go      the events that a failure prints
 //
@@ -29,6 +29,9 @@
 //
 // Each message also has its own body, which the broker and the programs compare whenever it arrives. The programs
 // overwrite what they have sent once a call returns, and keep each View, which the judge compares again at the end.
+//
+// In some scenarios, handlers return RetryAfter. In some, each Client has a hook for ClientOptions.Observe that sets a
+// trace key, and now and then panics, calls runtime.Goexit, or returns a nil or canceled context. No rule allows more then.
 //
 // There is one broker, which never crashes. No scenario has subscriptions, browsers, pre-settled messages,
 // delays, expiry, or a session or coordinator that the broker ends; internal/tests/clienttest has scripted tests for those.

@@ -201,6 +201,7 @@ func (w *world) judgeEnd() {
 		for _, k := range c.calls {
 			w.judgeWhole(k)
 		}
+		c.judgeOperations()
 		for _, j := range c.jobs {
 			w.judgeLimit(j)
 			w.judgeReports(j)

@@ -18,10 +18,13 @@ type delivery struct {
 	finished bool          // the result of its last call rules out another
 }
 
-// deliveryOf returns the delivery that a View shows. Each delivery has its own bytes, and their address is never
+// deliveryKey identifies the delivery that a View shows. Each delivery has its own bytes, and their address is never
 // used again, because the programs keep each View.
+func deliveryKey(v amqpjms.View) *byte { return &v.Encoded()[0] }
+
+// deliveryOf returns the record of the delivery that a View shows.
 func (j *job) deliveryOf(m *message, v amqpjms.View) *delivery {
-	key := &v.Encoded()[0]
+	key := deliveryKey(v)
 	if j.deliveries[key] == nil {
 		j.deliveries[key] = &delivery{message: m}
 	}

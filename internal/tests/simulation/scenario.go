@@ -131,6 +131,13 @@ type clientPlan struct {
 	maxSessions uint16
 	consumers   []consumerPlan
 	calls       []callPlan
+	hook        *hookPlan // or nil
+}
+
+// A hookPlan describes a Client's ClientOptions.Observe.
+type hookPlan struct {
+	rarity int // one operation in so many has a mishap
+	chance dice
 }
 
 // An ending is the way in which a Client stops.
@@ -229,7 +236,7 @@ func (s *scenario) String() string {
 		}
 	}
 	for _, c := range s.clients {
-		fmt.Fprintf(&b, "%s starts at %v and %s (%v): ClientID %q, MaxSessions %d, %d calls that send\n", c.name, c.start, c.ending, c.stop, c.id, c.maxSessions, len(c.calls))
+		fmt.Fprintf(&b, "%s starts at %v and %s (%v): ClientID %q, MaxSessions %d, Observe %t, %d calls that send\n", c.name, c.start, c.ending, c.stop, c.id, c.maxSessions, c.hook != nil, len(c.calls))
 		for _, p := range c.consumers {
 			fmt.Fprintf(&b, "  consumes %s: Handlers %d, Held %d, Batch %d, Limit %d, UntilEmpty %t, Grace %v, Settled %t, NoSafetyCopy %t\n", p.from.name, p.handlers, p.held, p.batch, p.limit, p.untilEmpty, p.grace, p.listens, p.noSafetyCopy)
 		}

@@ -44,6 +44,7 @@ func choose(seed int) *scenario {
 	c.chooseBrokerFaults()
 	c.chooseBlockedLetters()
 	c.chooseWaits()
+	c.chooseHooks()
 	c.chance = c.dice
 	return &c.scenario
 }
@@ -62,6 +63,16 @@ func (c *chooser) chooseWrapping() {
 		if m.isForHandler() && c.oneIn(10) {
 			m.handBacks = c.between(1, 6)
 		}
+	}
+}
+
+// chooseHooks gives the Clients of some scenarios a hook for ClientOptions.Observe.
+func (c *chooser) chooseHooks() {
+	if !c.oneIn(4) {
+		return
+	}
+	for _, p := range c.clients {
+		p.hook = &hookPlan{rarity: c.between(4, 40), chance: newDice(c.Int())}
 	}
 }
 

@@ -86,7 +86,7 @@ func (l logTracer) Handle(_ context.Context, r slog.Record) error {
 			why = a.Value.String()
 		}
 	}
-	if c := l.client; why != planned && why != poisoned {
+	if c := l.client; why != planned && why != poisoned && !strings.Contains(r.Message, "ClientOptions.Observe has failed") {
 		c.locked(func() { c.event("", "%s logs %q %s", c.name, r.Message, why) })
 	}
 	return nil
