@@ -44,7 +44,7 @@ func (c *client) consumeAgainAndAgain(life, ctx context.Context, plan consumerPl
 			again = pause(life, wait) == nil
 			c.locked(func() { idle = !c.queues[plan.from.name].hasWork() })
 		}
-		plan.limit *= 2 // or a long backlog would take too many jobs
+		plan.limit = min(2*plan.limit, 1<<20) // or a long backlog would take too many jobs
 		jobs++
 		c.locked(func() {
 			if c.mayNeverEnd(plan, jobs) {
