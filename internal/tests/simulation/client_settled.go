@@ -21,7 +21,7 @@ func (j *job) listen(o *amqpjms.ConsumeOptions) {
 			switch {
 			case err != nil:
 				c.fail(verdictsAreTrue, nil, "Settled of %s is given a damaged message: %v", j.name, err)
-			case v.Attempt() != j.deliveryOf(m, v).attempt:
+			case !j.mayHaveCounted(j.deliveryOf(m, v), v.Attempt()):
 				c.fail(retriesAreRight, m, "Settled of %s is given %s with Attempt %d, want %d", j.name, m.label, v.Attempt(), j.deliveryOf(m, v).attempt)
 			case why == nil:
 				c.judgeSettled(j, result{m, wasHandled})

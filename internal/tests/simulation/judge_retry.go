@@ -33,15 +33,12 @@ func (j *job) deliveryOf(m *message, v amqpjms.View) *delivery {
 
 // judgeAttempt checks a delivery with which a handler is called.
 func (w *world) judgeAttempt(j *job, d *delivery, attempt int, batch []*message) {
-	j.calls[d.message]++
 	delete(j.waiting, d.message)
 	if !slices.Equal(batch, d.batch) { // Attempts applies to each half anew
 		d.batch, d.failed = batch, 0
 	}
-	// A refused commit ends the link, but not the count.
-	countsOn := d.attempt == 0 && j.hadRefusal && attempt > 1 && attempt <= j.calls[d.message]
 	switch {
-	case attempt != d.attempt+1 && !countsOn:
+	case !j.mayHaveCounted(d, attempt-1):
 		w.fail(retriesAreRight, d.message, "%s is given %s with Attempt %d, want %d", j.name, d.label, attempt, d.attempt+1)
 	case d.finished:
 		w.fail(retriesAreRight, d.message, "%s handles a delivery of %s again, although its last result was final", j.name, d.label)
@@ -51,6 +48,13 @@ func (w *world) judgeAttempt(j *job, d *delivery, attempt int, batch []*message)
 		w.fail(retriesAreRight, d.message, "%s retries %s after %d failures, although Attempts is %d", j.name, d.label, d.failed, j.from.attempts)
 	}
 	d.attempt = attempt
+	j.calls[d.message]++
+}
+
+// mayHaveCounted reports whether n is a right count of the calls so far. A refused commit ends the link, but a new
+// delivery can keep the count.
+func (j *job) mayHaveCounted(d *delivery, n int) bool {
+	return n == d.attempt || d.attempt == 0 && j.hadRefusal && n > 0 && n <= j.calls[d.message]
 }
 
 // noteAttempt notes what a handler has returned for a delivery, and the wait that it has requested with that.

@@ -49,6 +49,7 @@ func TestJudgeFindsBreaches(t *testing.T) {
 		"the dead-letter queue is full": {func(s *scenario) { s.queues[0].kind = full }, workEnds},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			found := false
 			for seed := 1; !found; seed++ {
 				if seed > 500 {
