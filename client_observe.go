@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 )
 
 // This file has ClientOptions.Observe, the Client's hook for metrics and traces. The hook must not be able to harm a
@@ -26,8 +27,8 @@ type Operation struct {
 	// The Client's own messages, such as dead letters and the copies of a replay, are not operations.
 	Name string
 
-	// Destination is where the messages go, or where the consumer reads. For a temporary destination and for any reply,
-	// also in a Tx, only its Kind is set. Each requester can choose another name, and a metric would keep them all.
+	// Destination is where the messages go, or where the consumer reads. The name of a temporary destination or a reply's
+	// destination does not suit a metric's label, because each requester can choose another.
 	Destination Destination
 
 	Subscription string    // the consumer's, or ""
@@ -54,14 +55,14 @@ const (
 	maxInjected = 16 << 10 // twice the limit of W3C baggage, and far below each broker's limit for a message's header
 )
 
-// carrierNames returns the property names for a key. Java capitalizes the keys of B3 and Go does not, so those keys have two
-// names. Java's comes first, because a Java service that passes properties on updates only that one. Ignoring case
-// instead would let "baggage" replace an application's property "Baggage".
-func carrierNames(key string) []string {
-	name := strings.ReplaceAll(key, "-", escapedDash)
+// carrierNames returns the property names for a key, with dash for each hyphen. Java capitalizes the keys of B3 and Go does
+// not, so those keys have two names. Java's comes first, because a Java service that passes properties on updates only that
+// one. Ignoring case instead would let "baggage" replace an application's property "Baggage".
+func carrierNames(key, dash string) []string {
+	name := strings.ReplaceAll(key, "-", dash)
 	for _, java := range [...]string{"X-B3-TraceId", "X-B3-SpanId", "X-B3-Sampled", "X-B3-Flags"} {
 		if strings.EqualFold(key, java) {
-			return []string{strings.ReplaceAll(java, "-", escapedDash), strings.ToLower(name)}
+			return []string{strings.ReplaceAll(java, "-", dash), strings.ToLower(name)}
 		}
 	}
 	return []string{name}
@@ -70,7 +71,7 @@ func carrierNames(key string) []string {
 // Get returns the value of a key as text, or "" if the message has none. It also finds a property whose name has plain
 // hyphens, as a sender that does not use JMS writes it.
 func (c Carrier) Get(key string) string {
-	for _, name := range append(carrierNames(key), key) {
+	for _, name := range append(carrierNames(key, escapedDash), carrierNames(key, "-")...) {
 		text, _ := c.property(name).Text()
 		if text.v != "" {
 			return text.v
@@ -119,13 +120,14 @@ func (c Carrier) property(name string) Value {
 // on a Carrier in [Operation.Outgoing], until the hook returns. It does nothing for Forward, which keeps a message's
 // properties as they are, and so passes on the original trace context.
 //
-// Set ignores whatever could make a send fail, or give orders to a broker. A key must look like a trace header: it
-// consists of letters, digits, hyphens and underscores, and its first word is X or has no upper-case letter. A value must be
-// printable ASCII. One message gets at most 16 KiB. If that makes the message larger than its link allows, the Client sends it
-// as the caller gave it.
+// Set omits whatever could make a send fail, or give orders to a broker, and the Client then logs a warning. A key must look
+// like a trace header: it consists of letters, digits, hyphens and underscores, and its first word is X or has no upper-case
+// letter. A value must be printable ASCII. One message gets at most 16 KiB. If that takes the message over the size limit
+// that the broker has announced, the Client sends it as the caller gave it. The Client cannot allow for a limit that the
+// broker does not announce.
 func (c Carrier) Set(key, value string) {
-	if c.outgoing != nil && isTraceKey(key) && !strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' }) {
-		c.outgoing.set(carrierNames(key), value)
+	if c.outgoing != nil {
+		c.outgoing.set(key, value)
 	}
 }
 
@@ -143,19 +145,24 @@ func isTraceKey(key string) bool {
 type injection struct {
 	own []Entry // a copy of the caller's properties, because the hook may keep its Carrier
 
-	mu     sync.Mutex // guards the fields below until sealed is set; then they no longer change
-	added  []Entry    // with string values
-	sealed bool
+	mu      sync.Mutex // guards the fields below until sealed is set; then they no longer change
+	added   []Entry    // with string values
+	omitted string     // the last key that Set has not accepted
+	sealed  bool
 }
 
-func (in *injection) set(names []string, value string) {
+func (in *injection) set(key, value string) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	added := in.added
-	for _, name := range names {
+	for _, name := range carrierNames(key, escapedDash) {
 		added = withEntries(added, Entry{name, value})
 	}
-	if !in.sealed && injectedSize(added) <= maxInjected {
+	switch {
+	case in.sealed:
+	case !isTraceKey(key), strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' }), injectedSize(added) > maxInjected:
+		in.omitted = key
+	default:
 		in.added = added
 	}
 }
@@ -212,9 +219,6 @@ type observation struct {
 
 // start calls the hook. The caller must defer end, and pass its result to returns.
 func (o *observation) start(ctx context.Context, op *Operation) {
-	if op.Destination.Kind.IsTemporary() {
-		op.Destination = Destination{Kind: op.Destination.Kind}
-	}
 	o.result = errGoexit
 	o.guard(func() {
 		derived, done := o.client.options.Observe(ctx, op)
@@ -226,13 +230,17 @@ func (o *observation) start(ctx context.Context, op *Operation) {
 	})
 	for i := range o.outgoing {
 		o.outgoing[i].seal()
+		if key := o.outgoing[i].omitted; key != "" && o.client.hookOmissions.Allow(time.Minute) {
+			o.client.log.Warn("amqpjms: a message goes without a key from ClientOptions.Observe; see Carrier.Set", "key", quote(key))
+		}
 	}
 }
 
 // guard calls one of the hook's functions. If a panic or runtime.Goexit reached the caller, a handler that had finished
 // would count as failed, and run again.
 func (o *observation) guard(hook func()) {
-	if err := catchAside("", hook); err != nil {
+	err := catchAside("", hook)
+	if err != nil && o.client.hookFailures.Allow(time.Minute) { // or every message would log a stack
 		o.client.log.Error("amqpjms: ClientOptions.Observe has failed", "error", err)
 	}
 }
@@ -267,11 +275,6 @@ func (c *Client) observeSend(ctx context.Context, name string, to Destination, m
 	}
 	o.start(ctx, &Operation{Name: name, Destination: to, Outgoing: carriers})
 	return o
-}
-
-// observeReply is like observeSend, for a reply.
-func (c *Client) observeReply(ctx context.Context, name string, to Destination, m *Message) *observation {
-	return c.observeSend(ctx, name, Destination{Kind: to.Kind}, m)
 }
 
 // observeResend is like observeSend, for a Resend. It also returns the options to use.

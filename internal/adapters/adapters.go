@@ -4,7 +4,6 @@ import (
 	"context"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
@@ -16,29 +15,31 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
+func label(op *amqpjms.Operation) string {
+	if op.Name == "reply" || op.Destination.Kind.IsTemporary() {
+		return "" // each requester can choose another name
+	}
+	return op.Destination.Name
+}
+
 func traced(ctx context.Context, op *amqpjms.Operation) (context.Context, func(error)) {
-	propagator, kind := otel.GetTextMapPropagator(), trace.SpanKindProducer
-	attributes := []attribute.KeyValue{semconv.MessagingSystemNameJMS,
-		semconv.MessagingOperationName(op.Name), semconv.MessagingDestinationName(op.Destination.Name),
+	propagator, kind, links := otel.GetTextMapPropagator(), trace.SpanKindProducer, []trace.Link{}
+	attributes := []attribute.KeyValue{semconv.MessagingSystemNameJMS, semconv.MessagingOperationName(op.Name), semconv.MessagingDestinationName(op.Destination.Name),
 		semconv.MessagingOperationTypeKey.String(strings.NewReplacer("request", "send", "reply", "send").Replace(op.Name))}
-	var links []trace.Link
 	for _, v := range op.Received {
 		links = append(links, trace.LinkFromContext(propagator.Extract(context.Background(), v.Carrier())))
-	}
-	if len(op.Received) > 0 {
-		kind, attributes = trace.SpanKindConsumer, append(attributes, attribute.Int("amqpjms.attempt", op.Received[0].Attempt()))
+		kind, attributes = trace.SpanKindConsumer, append(attributes, attribute.Int("amqpjms.attempt", v.Attempt()))
 	}
 	if n := len(op.Received) + len(op.Outgoing); n > 1 {
 		attributes = append(attributes, semconv.MessagingBatchMessageCount(n))
 	} else if len(op.Received) == 1 {
 		ctx = propagator.Extract(ctx, op.Received[0].Carrier())
 	}
-	ctx, span := otel.Tracer("amqpjms").Start(ctx, strings.TrimSpace(op.Name+" "+op.Destination.Name),
+	ctx, span := otel.Tracer("amqpjms").Start(ctx, strings.TrimSpace(op.Name+" "+label(op)),
 		trace.WithSpanKind(kind), trace.WithAttributes(attributes...), trace.WithLinks(links...))
 	for _, c := range op.Outgoing {
-		if own := trace.LinkFromContext(propagator.Extract(context.Background(), c)); own.SpanContext.IsValid() {
-			span.AddLink(own)
-		} else {
+		own := trace.LinkFromContext(propagator.Extract(context.Background(), c))
+		if span.AddLink(own); !own.SpanContext.IsValid() {
 			propagator.Inject(ctx, c)
 		}
 	}
@@ -51,12 +52,11 @@ func traced(ctx context.Context, op *amqpjms.Operation) (context.Context, func(e
 	}
 }
 
-var durations = promauto.NewHistogramVec(prometheus.HistogramOpts{Name: "amqpjms_operation_duration_seconds"},
-	[]string{"operation", "destination", "failed"})
+var durations = promauto.NewHistogramVec(prometheus.HistogramOpts{Name: "amqpjms_operation_duration_seconds"}, []string{"operation", "destination", "failed"})
 
 func measured(ctx context.Context, op *amqpjms.Operation) (context.Context, func(error)) {
-	start := time.Now()
+	timer := prometheus.NewTimer(nil)
 	return ctx, func(err error) {
-		durations.WithLabelValues(op.Name, op.Destination.Name, strconv.FormatBool(err != nil)).Observe(time.Since(start).Seconds())
+		durations.WithLabelValues(op.Name, label(op), strconv.FormatBool(err != nil)).Observe(timer.ObserveDuration().Seconds())
 	}
 }

@@ -106,6 +106,7 @@ func TestAdapters(t *testing.T) {
 		require.Equal(t, int64(2), attributes(attempts[1])["amqpjms.attempt"])
 		require.Zero(t, attempts[1].Status())
 		require.Equal(t, id(attempts[1]), created.Parent().SpanID())
+		require.NotEmpty(t, attributes(created)["messaging.destination.name"])
 		require.Equal(t, "00-"+root.SpanContext().TraceID().String()+"-"+id(created).String()+"-01", reply.Carrier().Get("traceparent"))
 	})
 

@@ -129,7 +129,7 @@ func TestObserveCoversEverySend(t *testing.T) {
 		require.Len(t, ops[0].Outgoing, 1)
 		want := amqpjms.Operation{Name: p.name, Destination: amqpjms.Queue.Named("out"), Outgoing: ops[0].Outgoing}
 		if p.isReply {
-			want.Destination.Name = ""
+			want.Destination.Address = "out" // as the request has it
 		}
 		require.Equal(t, want, ops[0])
 		require.Len(t, results, 1)
@@ -233,17 +233,22 @@ func TestObserveSendAll(t *testing.T) {
 	})
 }
 
-func TestObserveGetsNoTemporaryName(t *testing.T) {
-	withRig(t, func(t *testing.T, g *rig) {
-		var to amqpjms.Destination
-		g.options.Observe = func(ctx context.Context, op *amqpjms.Operation) (context.Context, func(error)) {
-			to = op.Destination
-			return ctx, nil
-		}
+func TestHookIsLoggedOnceAMinute(t *testing.T) {
+	type row struct {
+		hook hook
+		says string
+	}
+	withRigs(t, map[string]row{
+		"a panic":        {func(context.Context, *amqpjms.Operation) (context.Context, func(error)) { panic("bug") }, "panic: bug"},
+		"an omitted key": {injecting("uberctx-user.id", "7"), "uberctx-user.id"},
+	}, func(t *testing.T, g *rig, row row) {
+		g.options.Observe = row.hook
 		g.dial()
-		must(g.Send(t.Context(), amqpjms.Producer{Destination: amqpjms.TemporaryQueue.Named("out")}, amqpjms.NewText("hello")))
-		require.Equal(t, amqpjms.Destination{Kind: amqpjms.TemporaryQueue}, to)
-		g.requireOnlyOutput(nil)
+		for range 10 {
+			require.NoError(t, g.sendText("out", "hello"))
+			time.Sleep(11 * time.Second)
+		}
+		require.Equal(t, 2, strings.Count(g.logs.String(), row.says), g.logs.String())
 	})
 }
 
@@ -629,6 +634,13 @@ func TestCarrierReadsJavasNamesForB3(t *testing.T) {
 	for key, name := range map[string]string{"x-b3-traceid": "TraceId", "x-b3-spanid": "SpanId", "x-b3-sampled": "Sampled", "x-b3-flags": "Flags"} {
 		v := amqpjms.View{Message: &amqp.Message{ApplicationProperties: map[string]any{"X__dash__B3__dash__" + name: "1"}}}
 		require.Equal(t, "1", v.Carrier().Get(key), key)
+	}
+}
+
+func TestCarrierReadsB3WithPlainHyphens(t *testing.T) {
+	for _, name := range []string{"X-B3-TraceId", "x-b3-traceid"} {
+		v := viewAsReceived(&amqp.Message{ApplicationProperties: map[string]any{name: "7"}})
+		require.Equal(t, "7", v.Carrier().Get("x-b3-traceid"), name)
 	}
 }
 
