@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/amqpjms/amqpjms"
-	"github.com/amqpjms/amqpjms/internal/recipes"
 	"github.com/stretchr/testify/require"
 )
 
@@ -19,7 +19,7 @@ func (a artemisAdmin) createQueue(fullName string, kind amqpjms.DestinationKind)
 	a.call("broker", "createQueue", fmt.Sprintf(`{"address": %q, "name": %q, "routing-type": %q, "auto-create-address": true}`, address, name, routing))
 }
 
-// A message passes through a send, a retry, a DeadLetter and a replay, each to a queue that is not named like its address.
+// A message passes through a send, a Resend, a DeadLetter and a replay, each to a queue that is not named like its address.
 //
 // After a mix-up of Queue and Topic on Artemis, a send either fails with "does not exist", or returns nil and misses the
 // address's consumers. A consumer usually keeps logging "not configured for queue support" or "not configured for topic
@@ -38,14 +38,16 @@ func TestFullNamesReachTheirQueuesAtArtemis(t *testing.T) {
 	s := installedArtemis().site(t)
 	c, admin := s.service(t), administerArtemis(t, s.client)
 	orders, dead := s.queue(t, s.name+"::"+s.name+".in"), s.queue(t, s.name+"::"+s.name+".dead")
+	retries := s.queue(t, s.name+"::"+s.name+".retry")
 	admin.createQueue(orders.destination.Name, amqpjms.Queue)
 	admin.createQueue(dead.destination.Name, amqpjms.Queue)
+	admin.createQueue(retries.destination.Name, amqpjms.Queue)
 	c.sendTexts(t, orders, "apples")
 	o := &amqpjms.ConsumeOptions{Limit: 1, DeadLetter: dead.destination}
 	require.NoError(t, c.Consume(patiently(t), orders.consumer(), o, func(ctx context.Context, v amqpjms.View) error {
-		return recipes.RetryLater(ctx, c.Client, orders.destination, v, errOutOfStock)
+		return c.Resend(ctx, retries.destination, v, &amqpjms.ResendOptions{DeliveryDelay: time.Second})
 	}))
-	require.NoError(t, c.Consume(patiently(t), orders.consumer(), o, refuseAll))
+	require.NoError(t, c.Consume(patiently(t), retries.consumer(), o, refuseAll))
 	require.Equal(t, 1, must(c.Replay(patiently(t), dead.destination, nil)))
-	require.Equal(t, []string{"apples"}, c.takeTexts(t, orders))
+	require.Equal(t, []string{"apples"}, c.takeTexts(t, retries))
 }

@@ -14,7 +14,7 @@ import (
 func TestMoverDeadLettersAMessageThatTheBrokerCannotTake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
-		worker, _ := s.mover(t, "orders", "orders", "dead")
+		worker, _ := s.mover(t, "orders", "retry.orders", "dead")
 		worker.From.Peer.Product = amqpjms.RabbitMQ().Product
 		s.sendBare(t, "orders", &amqp.Message{Annotations: amqp.Annotations{"note": "a"}, Value: "order"})
 		worker.each(t, func(v amqpjms.View) error { return worker.DeadLetter(t.Context(), v, errOutOfStock) })
