@@ -47,7 +47,7 @@ type Carrier struct {
 }
 
 // Carrier returns a read-only Carrier for the message's properties. It does not decode the body.
-func (v View) Carrier() Carrier { return Carrier{received: v} }
+func (v View) Carrier() Carrier { return Carrier{received: View{Message: v.Message, raw: v.raw}} }
 
 const (
 	escapedDash = "__dash__" // MessagePropertySetter in OpenTelemetry's instrumentation for JMS

@@ -144,7 +144,7 @@ func (t *transaction) noteCommit() (answered func()) {
 	}
 	return func() {
 		for m, r := range inputs {
-			if !t.socket.failed && !r.wasLost() {
+			if !t.socket.failed && !t.socket.down.broken && !r.wasLost() {
 				r.job.unanswered[m]--
 			}
 		}
