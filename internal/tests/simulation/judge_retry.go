@@ -78,10 +78,11 @@ func (w *world) noteAttempt(j *job, d *delivery, err error, wait time.Duration) 
 }
 
 // noteLeave notes a waiting message that a Client leaves unsettled when it closes a link. A broker can count that as a failed
-// delivery. Messages with a group are no such case, because a release can reorder them.
+// delivery. Messages with a group are no such case, because a release can reorder them. Nor are any on Classic, where a
+// released message stays with its link anyway, and a detach never counts.
 func (r *receiver) noteLeave() {
 	for _, e := range r.unsettled {
-		if r.job.waiting[e.message] && e.group == "" {
+		if r.job.waiting[e.message] && e.group == "" && !(r.quirks.keepsReturned && r.quirks.countsOnlyLosses) {
 			r.job.forgotten = e.message
 		}
 	}
