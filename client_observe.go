@@ -27,8 +27,8 @@ type Operation struct {
 	// The Client's own messages, such as dead letters and the copies of a replay, are not operations.
 	Name string
 
-	// Destination is where the messages go, or where the consumer reads. The name of a temporary destination or a reply's
-	// destination does not suit a metric's label, because each requester can choose another.
+	// Destination is where the messages go, or where the consumer reads. One that comes from a received message, such as a
+	// reply's, has an Address. Its name does not suit a metric's label, because each sender can choose another.
 	Destination Destination
 
 	Subscription string    // the consumer's, or ""
@@ -71,7 +71,7 @@ func carrierNames(key, dash string) []string {
 // Get returns the value of a key as text, or "" if the message has none. It also finds a property whose name has plain
 // hyphens, as a sender that does not use JMS writes it.
 func (c Carrier) Get(key string) string {
-	for _, name := range append(carrierNames(key, escapedDash), carrierNames(key, "-")...) {
+	for _, name := range slices.Concat(carrierNames(key, escapedDash), carrierNames(key, "-"), []string{key}) {
 		text, _ := c.property(name).Text()
 		if text.v != "" {
 			return text.v

@@ -98,7 +98,7 @@ func (r *workRun) stall() error {
 	starves := r.starvesNewMessages()
 	for _, f := range all {
 		if !starves {
-			f.since = f.since.Add(f.waited)
+			f.since, f.count = f.since.Add(f.waited), f.count-f.waits
 		}
 		switch {
 		case f.hasLasted(f.copySince) && !f.isHandledAfresh():
@@ -299,7 +299,8 @@ type failureRecord struct {
 	text           string
 
 	isWaitRequested bool          // by RetryAfter, in its last failure
-	waited          time.Duration // in the requested waits that are over
+	waits           int           // the requested waits that are over
+	waited          time.Duration // in those waits
 }
 
 // hasExpired reports whether the message has stayed away for so long that it is no longer this consumer's concern.
@@ -347,6 +348,7 @@ func (l *failureLog) noteFailure(messages []*heldMessage, began time.Time, err e
 		}
 		if f.isWaitRequested {
 			f.waited += began.Sub(f.last)
+			f.waits++
 		}
 		if m.err != nil && f.copySince.IsZero() {
 			f.copySince = began

@@ -16,8 +16,8 @@ import (
 )
 
 func label(op *amqpjms.Operation) string {
-	if op.Name == "reply" || op.Destination.Kind.IsTemporary() {
-		return "" // each requester can choose another name
+	if op.Destination.Address != "" || op.Destination.Kind.IsTemporary() {
+		return "" // as for a reply, where each requester can choose another name
 	}
 	return op.Destination.Name
 }

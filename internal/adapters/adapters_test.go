@@ -127,6 +127,17 @@ func TestAdapters(t *testing.T) {
 		require.Contains(t, broker.Messages(to("archive").Destination)[0].Carrier().Get("traceparent"), id(sends[0]).String())
 	})
 
+	t.Run("a requester's own queue is no label", func(t *testing.T) {
+		request := amqpjms.NewText("apples")
+		request.ReplyTo = amqpjms.Queue.Named("replies.pod-7")
+		_, err := client.Send(ctx, to("quotes"), request)
+		require.NoError(t, err)
+		received := broker.Messages(to("quotes").Destination)[0]
+		require.NoError(t, client.Reply(ctx, received, amqpjms.NewText("42")))
+		require.NoError(t, client.Transact(ctx, func(tx *amqpjms.Tx) error { return tx.Reply(received, amqpjms.NewText("42")) }))
+		require.Equal(t, "replies.pod-7", attributes(spans("reply", 1)[0])["messaging.destination.name"])
+	})
+
 	t.Run("metrics", func(t *testing.T) {
 		var counts []string
 		for line := range strings.Lines(metrics()) {
@@ -138,7 +149,9 @@ func TestAdapters(t *testing.T) {
 			`{destination="prices",failed="false",operation="request"} 1`,
 			`{destination="prices",failed="true",operation="process"} 1`,
 			`{destination="prices",failed="false",operation="process"} 1`,
-			`{destination="",failed="false",operation="create"} 1`,
+			`{destination="",failed="false",operation="create"} 2`,
+			`{destination="",failed="false",operation="reply"} 1`,
+			`{destination="quotes",failed="false",operation="send"} 1`,
 			`{destination="sales",failed="false",operation="send"} 2`,
 			`{destination="sales",failed="false",operation="process"} 1`,
 			`{destination="archive",failed="false",operation="send"} 1`,

@@ -344,7 +344,7 @@ func (w *Window) Succeeded(took time.Duration) {
 // Widen raises how many waiting messages the consumer may read past while a handler is idle. It doubles that number and
 // adds a message or batch for each handler, up to the window's maximum. The consumer calls Widen every WidenEvery, and
 // after a failed attempt, once for each WidenEvery that the attempt took. It also calls Widen as soon as a message found by
-// reading past succeeds.
+// reading past succeeds, or a handler requests a wait.
 func (w *Window) Widen() { w.readPast = min(2*w.readPast+w.base, w.maxSize) }
 
 // average adds a sample to a moving average. An old value of 0 means no samples yet.

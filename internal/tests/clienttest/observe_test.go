@@ -638,9 +638,9 @@ func TestCarrierReadsJavasNamesForB3(t *testing.T) {
 }
 
 func TestCarrierReadsB3WithPlainHyphens(t *testing.T) {
-	for _, name := range []string{"X-B3-TraceId", "x-b3-traceid"} {
+	for name, key := range map[string]string{"X-B3-TraceId": "x-b3-traceid", "x-b3-traceid": "x-b3-traceid", "X-B3-Traceid": "X-B3-Traceid"} {
 		v := viewAsReceived(&amqp.Message{ApplicationProperties: map[string]any{name: "7"}})
-		require.Equal(t, "7", v.Carrier().Get("x-b3-traceid"), name)
+		require.Equal(t, "7", v.Carrier().Get(key), name)
 	}
 }
 

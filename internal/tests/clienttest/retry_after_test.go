@@ -263,6 +263,7 @@ func TestHealthDuringRequestedWaits(t *testing.T) {
 		"all that a job wants wait":        {options: amqpjms.ConsumeOptions{Limit: 2}, inputs: repeated("waits", 5)},
 		"a new message is slow":            {inputs: append(repeated("waits briefly", 5), "slow")},
 		"a backlog has its first attempts": {inputs: repeated("waits after a while", 200)},
+		"one plain failure follows":        {options: amqpjms.ConsumeOptions{Handlers: 2}, inputs: []string{"waits briefly, then fails once, and hangs"}},
 		"Held leaves room":                 {options: amqpjms.ConsumeOptions{Held: 1000}, inputs: repeated("waits", 600)},
 
 		"the window is full":         {inputs: repeated("waits", 256), isStalled: true},
@@ -457,8 +458,9 @@ func TestFailureAfterARequestedWaitStartsItsOwnTime(t *testing.T) {
 func TestStopRetriesAWaitingPreSettledMessage(t *testing.T) {
 	type row struct{ wait, took time.Duration }
 	withRigs(t, map[string]row{
-		"waits that outlast Grace end early": {time.Hour, 7 * time.Second},
-		"others are kept":                    {11 * time.Second, 22 * time.Second},
+		"long waits end early":                       {time.Hour, 7 * time.Second},
+		"so do those that leave the handler no time": {36 * time.Second, 7 * time.Second},
+		"others are kept":                            {9 * time.Second, 18 * time.Second},
 	}, func(t *testing.T, g *rig, row row) {
 		began := time.Now()
 		g.dial()
@@ -474,5 +476,20 @@ func TestStopRetriesAWaitingPreSettledMessage(t *testing.T) {
 		}))
 		require.Equal(t, []int{1, 2, 3}, seen)
 		require.Equal(t, row.took, time.Since(began).Truncate(time.Second))
+	})
+}
+
+func TestOthersPassRequestedWaitsAtOnce(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", append(repeated("waits", 255), "good")...)
+		g.consume(fromQueue("q"), nil, func(_ context.Context, v amqpjms.View) error {
+			if textIn(v) != "good" {
+				return amqpjms.RetryAfter(time.Minute, io.EOF)
+			}
+			return nil
+		})
+		synctest.Sleep(300 * time.Millisecond)
+		require.Equal(t, "good", g.handled.String())
 	})
 }
