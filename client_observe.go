@@ -27,8 +27,8 @@ type Operation struct {
 	// The Client's own messages, such as dead letters and the copies of a replay, are not operations.
 	Name string
 
-	// Destination is where the messages go, or where the consumer reads. One that comes from a received message, such as a
-	// reply's, has an Address. Its name does not suit a metric's label, because each sender can choose another.
+	// Destination is where the messages go, or where the consumer reads. A reply's destination has an Address, also in a
+	// Tx. Its name does not suit a metric's label, because each requester can choose another.
 	Destination Destination
 
 	Subscription string    // the consumer's, or ""

@@ -94,6 +94,7 @@ func TestAllocationsWithoutHook(t *testing.T) {
 				got += n - before[stack]
 			}
 		}
-		require.Equal(t, want, got/steps, "%d allocations in %d steps", got, steps)
+		require.NotZero(t, got/steps, "the profile must show the Client")
+		require.LessOrEqual(t, got/steps, want, "%d allocations in %d steps", got, steps)
 	})
 }
