@@ -45,7 +45,7 @@ func TestCompleteServiceRunsAsPrinted(t *testing.T) {
 
 	health := listenOnLoopback(t)
 	require.NoError(t, health.Close()) // frees the port for the program
-	service := exec.CommandContext(t.Context(), buildFirstProgram(t, "docs/services.md"))
+	service := exec.CommandContext(t.Context(), build(t, firstProgram(t, "docs/services.md")))
 	service.Env = append(os.Environ(), "AMQP_URL="+relayTo(t, broker), "HEALTH_ADDR="+health.Addr().String())
 	service.Stderr = t.Output()
 	require.NoError(t, service.Start())
@@ -97,12 +97,37 @@ func TestCompleteServiceRunsAsPrinted(t *testing.T) {
 	require.ElementsMatch(t, want, got)
 }
 
-// buildFirstProgram compiles the first Go block of a page, and returns the path of the program.
-func buildFirstProgram(t *testing.T, page string) string {
+// The program ends with its address as an error, so that the test opens no port.
+func TestCompleteServiceListensOnLoopbackByDefault(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds a program")
+	}
+	t.Chdir(root)
+	before, after, found := strings.Cut(firstProgram(t, "docs/services.md"), "http.ListenAndServe")
+	require.True(t, found)
+	program := build(t, before+`func(address string, _ http.Handler) error { return errors.New("listens on <" + address + ">") }`+after)
+	broker := amqpjmstest.NewBroker()
+	t.Cleanup(broker.Close)
+	for given, want := range map[string]string{"": "127.0.0.1:8080", ":9090": ":9090"} {
+		service := exec.CommandContext(t.Context(), program)
+		service.Env = append(os.Environ(), "AMQP_URL="+relayTo(t, broker), "HEALTH_ADDR="+given)
+		output, err := service.CombinedOutput()
+		require.Error(t, err)
+		require.Contains(t, string(output), "listens on <"+want+">")
+	}
+}
+
+// firstProgram returns the first Go block of a page.
+func firstProgram(t *testing.T, page string) string {
 	text, err := os.ReadFile(page)
 	require.NoError(t, err)
 	_, rest, _ := strings.Cut(string(text), "```go")
 	source, _, _ := strings.Cut(rest, "```")
+	return source
+}
+
+// build compiles a program, and returns its path.
+func build(t *testing.T, source string) string {
 	program := filepath.Join(t.TempDir(), "service")
 	require.NoError(t, os.WriteFile(program+".go", []byte(source), 0o600))
 	output, err := exec.Command("go", "build", "-o", program, program+".go").CombinedOutput()
