@@ -97,3 +97,68 @@ func TestCopyOfMovedMessageAtArtemis(t *testing.T) {
 		})
 	}
 }
+
+// Forward keeps the origin of Artemis's letter, but not the like notes of a divert. Neither may misroute a later dead letter.
+func TestParkedLetterAtArtemis(t *testing.T) {
+	t.Parallel()
+	b := polyglotArtemis()
+	hostPort := b.start(t)
+	for sender, url := range map[string]string{"Go": "", "Qpid JMS": "amqp://" + hostPort, "core": "core://" + hostPort, "OpenWire": "openwire://" + hostPort} {
+		t.Run(sender, func(t *testing.T) {
+			s := &site{client: b.dial(t, hostPort), name: rand.Text()}
+			c, admin := s.service(t), administerArtemis(t, s.client)
+			send := func(to amqpjms.Destination) { c.send(t, amqpjms.Producer{Destination: to}, amqpjms.NewText("order")) }
+			if url != "" {
+				app := startApp(t, url)
+				send = func(to amqpjms.Destination) {
+					app.send(t, destination("queue", to.Name), message{Body: new(jms("order"))})
+				}
+			}
+			queue := func(name string) amqpjms.Destination {
+				name = s.name + "." + name
+				admin.createQueue(name+"::"+name, amqpjms.Queue)
+				return amqpjms.Queue.Named(name)
+			}
+			take := func(from amqpjms.Destination, handle func(context.Context, amqpjms.View) error) {
+				t.Helper()
+				o := &amqpjms.ConsumeOptions{Limit: 1}
+				require.NoError(t, c.Consume(limitedTo(t, patience), amqpjms.Consumer{Destination: from}, o, func(ctx context.Context, v amqpjms.View) error {
+					assert.Equal(t, "order", textIn(v))
+					return handle(ctx, v)
+				}))
+			}
+			reject := func(context.Context, amqpjms.View) error { return amqpjms.Permanent(errOutOfStock) }
+			park := func(from, to amqpjms.Destination) amqpjms.Letter {
+				take(from, func(ctx context.Context, v amqpjms.View) error { return c.Forward(ctx, to, v) })
+				return c.awaitLetters(t, node{destination: to}, 1)[0]
+			}
+			// Each of these addresses gets a dead-letter queue whose filter reads _AMQ_ORIG_ADDRESS.
+			later := s.name + "-later"
+			admin.configure(amqpjms.Queue.Named(s.name+".parked.#"), fmt.Sprintf(`{"deadLetterAddress": %q, "autoCreateDeadLetterResources": true}`, later))
+			requireLaterLetter := func(from amqpjms.Destination) {
+				take(from, reject)
+				take(amqpjms.Topic.Named(later+"::DLQ."+from.Name), acceptAll)
+			}
+
+			orders, dead, parked := queue("orders"), queue("dead"), queue("parked.letters")
+			admin.configure(orders, fmt.Sprintf(`{"deadLetterAddress": %q}`, dead.Name))
+			send(orders)
+			take(orders, reject)
+			require.Equal(t, orders, park(dead, parked).Origin)
+			require.Equal(t, 1, must(c.Replay(patiently(t), parked, nil)))
+			take(orders, acceptAll)
+
+			send(orders)
+			take(orders, reject)
+			park(dead, parked)
+			requireLaterLetter(parked)
+
+			front, in, parked := queue("front"), queue("in"), queue("parked.diverted")
+			const exclusive = true
+			admin.call("broker", "createDivert", s.name, s.name, front.Name, in.Name, exclusive, nil, nil, "ANYCAST")
+			send(front)
+			require.Zero(t, park(in, parked).Origin)
+			requireLaterLetter(parked)
+		})
+	}
+}

@@ -1,6 +1,7 @@
 package clienttest
 
 import (
+	"context"
 	"errors"
 	"io"
 	"strings"
@@ -82,6 +83,59 @@ func TestDeadLetterDropsNotesToFit(t *testing.T) {
 			})
 		}
 	}
+}
+
+// limitProperties has the broker act as RabbitMQ 4.3.8, which closes the link at a section of over 128 KiB. The letters that
+// follow on that link get no answer either (amqp10_binary_parser.erl and rabbit_amqp_session.erl).
+func (g *rig) limitProperties() {
+	g.serveRabbitMQ(map[string]any{"type": "classic"})
+	var closing atomic.Bool
+	g.broker.Outcome = func(address string, message []byte) []byte {
+		var m amqpjms.RawMessage
+		require.NoError(g.t, m.Parse(message))
+		if len(m.ApplicationProperties) > 128<<10 && !closing.Swap(true) {
+			time.AfterFunc(time.Second, func() {
+				closing.Store(false)
+				const description = "failed to parse message: {message_section_too_large,131072,{position,83}}"
+				g.broker.DetachWith(address, protocol.Explained("amqp:decode-error", description))
+			})
+		}
+		if closing.Load() {
+			return amqptest.NoAnswer()
+		}
+		return amqptest.Accepted()
+	}
+}
+
+func TestDeadLetterDropsNotesToFitRabbitMQsProperties(t *testing.T) {
+	type row struct {
+		size       int
+		deadLetter amqpjms.Destination
+		address    string
+		notes      int
+	}
+	withRigs(t, map[string]row{
+		"room for all notes":  {130_000, deadQueue(), rabbitDead, 4},
+		"room for the source": {131_000, deadQueue(), rabbitDead, 2},
+		"room for no note":    {131_050, deadQueue(), rabbitDead, 0},
+		"a safety copy":       {131_000, amqpjms.Destination{}, rabbitSafety, 2},
+	}, func(t *testing.T, g *rig, row row) {
+		g.limitProperties()
+		g.dial()
+		g.store("/queues/q", &amqp.Message{Value: "large", ApplicationProperties: map[string]any{"p": strings.Repeat("x", row.size)}}, &amqp.Message{Value: "small"})
+		o := &amqpjms.ConsumeOptions{DeadLetter: row.deadLetter, Limit: 2, Handlers: 2, Held: 2}
+		require.NoError(t, <-g.consume(fromQueue("q"), o, func(_ context.Context, v amqpjms.View) error {
+			if textIn(v) == "small" { // so that its letter follows on the same link
+				time.Sleep(time.Second / 2)
+			}
+			return failWithLongReason(v)
+		}))
+		properties := map[any]int{}
+		for _, letter := range g.stored(row.address) {
+			properties[letter.Value] += len(letter.ApplicationProperties)
+		}
+		require.Equal(t, map[any]int{"large": 1 + row.notes, "small": 4}, properties)
+	})
 }
 
 func TestShortDeadLetterHasNoNotesOfAnEarlierOne(t *testing.T) {

@@ -341,3 +341,30 @@ func TestScriptedKnownBrokerMayPreSettleForADurableSubscriber(t *testing.T) {
 		require.Len(t, r.all(), 1)
 	})
 }
+
+// The session of an answered request waits for the next link, and go-amqp tells of its end only to a call that uses it.
+func TestScriptedEndOfARequestsIdleSession(t *testing.T) {
+	withScriptedPeer(t, func(t *testing.T, p *scriptedPeer) {
+		p.product, p.version = namedArtemis, "2.58.0"
+		p.dial()
+		const senderLink = 1
+		// request answers a request whose receiver is the given link, and whose delivery has the given id.
+		request := func(link int, delivery uint32) {
+			m := amqpjms.NewText("apples")
+			m.ReplyTo = amqpjms.Queue.Named("replies")
+			result := inBackground(func() error { return onlyError(p.Request(p.ctx, toQueue("prices"), m)) })
+			require.Empty(t, result)
+			p.say(senderLink, hexSettles(hexTrue, delivery, delivery, hexList(codeAccepted)))
+			p.say(link, hexTransfer(0)+hexText("42"))
+			require.NoError(t, <-result)
+		}
+		request(0, 0)
+		require.Empty(t, p.heard(codeEnd))
+		p.began.Store(codeEnd)
+		p.say(0, hexList(codeEnd, hexError()))
+
+		begun := len(p.heard(codeBegin))
+		request(2, 1)
+		require.Len(t, p.heard(codeBegin), begun+1)
+	})
+}
