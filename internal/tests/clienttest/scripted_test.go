@@ -354,6 +354,7 @@ func TestScriptedEndOfARequestsIdleSession(t *testing.T) {
 			m.ReplyTo = amqpjms.Queue.Named("replies")
 			result := inBackground(func() error { return onlyError(p.Request(p.ctx, toQueue("prices"), m)) })
 			require.Empty(t, result)
+			require.Greater(t, len(p.heard(codeAttach)), link, "the request has not attached its receiver")
 			p.say(senderLink, hexSettles(hexTrue, delivery, delivery, hexList(codeAccepted)))
 			p.say(link, hexTransfer(0)+hexText("42"))
 			require.NoError(t, <-result)
