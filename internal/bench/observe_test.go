@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -57,6 +58,32 @@ func withEachHook(b *testing.B, op string, loop func(*testing.B, *amqpjms.Client
 			b.Cleanup(func() { require.NoError(b, client.Close(context.Background())) })
 			b.ResetTimer()
 			loop(b, client)
+		})
+	}
+}
+
+// BenchmarkCarrierKeys shows that the time for each property of an outgoing message does not grow with their number.
+func BenchmarkCarrierKeys(b *testing.B) {
+	for _, n := range []int{200, 20_000} {
+		Measure(b, fmt.Sprint(n, " properties"), "amqpjms", func(b *testing.B) {
+			m := amqpjms.NewText("a")
+			for i := range n {
+				m.Properties = append(m.Properties, amqpjms.Entry{Name: fmt.Sprint("p", i), Value: true})
+			}
+			broker := amqpjmstest.NewBroker()
+			b.Cleanup(broker.Close)
+			var outgoing amqpjms.Carrier
+			options := broker.Options()
+			options.Observe = func(ctx context.Context, op *amqpjms.Operation) (context.Context, func(error)) {
+				outgoing = op.Outgoing[0]
+				return ctx, nil
+			}
+			client := must(amqpjms.Dial(b.Context(), "amqp://test", options))
+			b.Cleanup(func() { require.NoError(b, client.Close(context.Background())) })
+			must(client.Send(b.Context(), amqpjms.Producer{Destination: amqpjms.Topic.Named("unheard")}, m))
+			for b.Loop() {
+				require.Len(b, outgoing.Keys(), n)
+			}
 		})
 	}
 }
