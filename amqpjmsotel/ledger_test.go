@@ -48,7 +48,7 @@ func (l *ledger) handle(queue string, batch ...amqpjms.View) error {
 		l.add("messaging.process.duration", "panic "+series, 1)
 		panic("no stock")
 	case n%11 == 0 && isFirst:
-		l.add("messaging.process.duration", "*errors.errorString "+series, 1)
+		l.add("messaging.process.duration", "retry_after "+series, 1)
 		return amqpjms.RetryAfter(time.Second, io.EOF)
 	case n%13 == 0 && queue != "batches":
 		l.add("messaging.process.duration", "permanent "+series, 1)

@@ -22,13 +22,13 @@ type Options struct {
 	// trace on until you call otel.SetTextMapPropagator.
 	Propagator propagation.TextMapPropagator
 
-	// Attributes are added to every span and metric. If a process has several Clients, give each its own, such as
-	// server.address, because otherwise one Client's health hides another's.
+	// Attributes are added to every span and metric. Use them to tell several Clients of one broker apart.
 	Attributes []attribute.KeyValue
 
 	// Template returns the name that metrics and span names use for a destination, or "" to omit the destination. Each name
 	// makes a series of its own, so set Template if you make up names, and return for example "orders.{customer}". If it is
-	// nil, they use the destination's name. It can be called concurrently.
+	// nil, they use the destination's name. If Template changes or omits a name, metrics omit the consumer's
+	// subscription too, whose name may also be made up. Template can be called concurrently.
 	//
 	// A temporary destination is always omitted. So is the destination of a reply, and of any other send to a Destination
 	// that has an Address, because each requester can choose another name.

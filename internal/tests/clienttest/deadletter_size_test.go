@@ -122,7 +122,10 @@ func TestDeadLetterDropsNotesToFitRabbitMQsProperties(t *testing.T) {
 	}, func(t *testing.T, g *rig, row row) {
 		g.limitProperties()
 		g.dial()
-		g.store("/queues/q", &amqp.Message{Value: "large", ApplicationProperties: map[string]any{"p": strings.Repeat("x", row.size)}}, &amqp.Message{Value: "small"})
+		padded := func(text string, size int) *amqp.Message {
+			return &amqp.Message{Value: text, ApplicationProperties: map[string]any{"p": strings.Repeat("x", size)}}
+		}
+		g.store("/queues/q", padded("large", row.size), padded("small", 130_000))
 		o := &amqpjms.ConsumeOptions{DeadLetter: row.deadLetter, Limit: 2, Handlers: 2, Held: 2}
 		require.NoError(t, <-g.consume(fromQueue("q"), o, func(_ context.Context, v amqpjms.View) error {
 			if textIn(v) == "small" { // so that its letter follows on the same link
@@ -134,7 +137,7 @@ func TestDeadLetterDropsNotesToFitRabbitMQsProperties(t *testing.T) {
 		for _, letter := range g.stored(row.address) {
 			properties[letter.Value] += len(letter.ApplicationProperties)
 		}
-		require.Equal(t, map[any]int{"large": 1 + row.notes, "small": 4}, properties)
+		require.Equal(t, map[any]int{"large": 1 + row.notes, "small": 1 + 4}, properties)
 	})
 }
 
