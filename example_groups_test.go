@@ -84,7 +84,7 @@ func ExampleClient_Consume_outOfOrder() {
 		apply:  func(group, event string) { fmt.Println(group, event) },
 		groups: map[string]*groupState{},
 	}
-	options := &amqpjms.ConsumeOptions{Limit: 5, DeadLetter: amqpjms.Queue.Named("events.dead")}
+	options := &amqpjms.ConsumeOptions{Limit: 5, DeadLetter: amqpjms.Queue.Named("dead.events")}
 	if err := client.Consume(ctx, amqpjms.Consumer{Destination: events}, options, r.handle); err != nil {
 		log.Fatal(err)
 	}

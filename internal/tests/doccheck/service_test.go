@@ -66,7 +66,7 @@ func TestCompleteServiceRunsAsPrinted(t *testing.T) {
 		}
 	}
 	eventually("both orders are finished", func() bool { return len(broker.Messages(invoices)) == 1 && len(broker.Messages(orders)) == 0 })
-	require.Len(t, broker.Messages(amqpjms.Queue.Named("DLQ")), 1)
+	require.Len(t, broker.Messages(amqpjms.Queue.Named("dead.orders")), 1)
 	eventually("ready", answers(http.StatusOK))
 
 	end := broker.Outage()
