@@ -154,3 +154,95 @@ func TestQuickRetriesDoNotRestWithSlowOnes(t *testing.T) {
 		require.Equal(t, "flaky", g.handled.String())
 	})
 }
+
+// The two messages have taken turns at timing out, so the handler rests when the stop begins. The broker no longer has them.
+func TestStopEndsAHandlersRest(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", "1", "2")
+		ctx, stop := context.WithCancel(g.within(time.Hour))
+		defer stop()
+		defer time.Sleep(time.Minute) // if the test fails, a handler is still running
+		timeouts := 0
+		err := g.Consume(ctx, preSettledQueue(), nil, func(_ context.Context, v amqpjms.View) error {
+			if ctx.Err() != nil {
+				time.Sleep(5 * time.Second)
+				_, err := io.WriteString(&g.handled, textIn(v))
+				return err
+			}
+			time.Sleep(30 * time.Second)
+			timeouts++
+			if timeouts == 4 {
+				time.AfterFunc(time.Millisecond, stop)
+			}
+			return io.EOF
+		})
+		require.NoError(t, err)
+		require.ElementsMatch(t, []string{"1", "2"}, g.calls())
+	})
+}
+
+// The stop has ended the rest, but a message that has had no attempt yet still gets its turn before Grace is over.
+func TestStopHandlesANewPreSettledMessageBetweenSlowRetries(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", "bad", "bad too")
+		ctx, stop := context.WithCancel(g.within(time.Hour))
+		defer stop()
+		defer time.Sleep(time.Minute) // for the handler that outlasts Grace
+		timeouts := 0
+		err := g.Consume(ctx, preSettledQueue(), nil, func(_ context.Context, v amqpjms.View) error {
+			if textIn(v) == "good" {
+				_, err := io.WriteString(&g.handled, textIn(v))
+				return err
+			}
+			timeouts++
+			if timeouts == 6 {
+				g.publish("q", "good")
+				stop()
+			}
+			time.Sleep(11 * time.Second)
+			return io.EOF
+		})
+		require.ErrorIs(t, err, amqpjms.ErrGraceOverrun)
+		require.Equal(t, "good", g.handled.String())
+	})
+}
+
+func TestJobDoesNotRestWhileItsQueueIsEmpty(t *testing.T) {
+	const attempts, each = 5, 30 * time.Second
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", "1", "2")
+		start := time.Now()
+		require.NoError(t, <-g.consume(fromQueue("q"), untilEmpty(), func(_ context.Context, v amqpjms.View) error {
+			time.Sleep(each)
+			if v.Attempt() < attempts {
+				return io.EOF
+			}
+			return nil
+		}))
+		require.Equal(t, "1 2", g.handled.String())
+		require.Less(t, time.Since(start), 2*attempts*each+5*time.Second)
+	})
+}
+
+// The job has found its queue empty, so its slow retries have the handler all the time until the good messages arrive.
+func TestGoodMessagesPassSlowRetriesInAJobWhoseQueueWasEmpty(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", "bad", "bad too")
+		g.consume(fromQueue("q"), untilEmpty(), func(_ context.Context, v amqpjms.View) error {
+			if strings.HasPrefix(textIn(v), "bad") {
+				time.Sleep(11 * time.Second)
+				return io.EOF
+			}
+			time.Sleep(100 * time.Millisecond)
+			return nil
+		})
+		time.Sleep(3 * time.Minute)
+		g.publish("q", numbered("good", 1000)...)
+		time.Sleep(3 * time.Minute)
+		require.Greater(t, g.consumer().Handled, int64(800), "half of the time is enough for 900")
+	})
+}
