@@ -122,47 +122,58 @@ func TestHeldKeepsOrderOverRestartsInOutage(t *testing.T) {
 }
 
 // ActiveMQ Classic does not mark the messages that a replica releases. Another that has run for long
-// takes over their groups, and must not return only some of them.
+// takes over their groups, and must not return only some of them, even if one of its handlers hangs during the stop.
 //
 // On Classic or a quorum queue, a group can be reordered if a consumer crashes or loses its connection while an earlier
 // consumer's messages are being redelivered. A small Held, such as 16, usually makes that rare, but ConsumeTx on Classic
 // can need a large Held.
 func TestWindowKeepsOrderAfterTakeover(t *testing.T) {
 	const inherited, own = 256, 344
-	for _, interruption := range []string{"stop", "cut"} {
+	for _, interruption := range []string{"stop", "hang", "cut"} {
 		onShapes(t, interruption, []int{5}, func(t *testing.T, s *site, handlers, groups int) {
 			j, options := s.jobs(t, groups), amqpjms.ConsumeOptions{Handlers: handlers}
 			proxy := startFaultProxy(t, s.hostPort, func() proxyTaps { return proxyTaps{} })
 
-			// replica handles jobs while allowed returns true, and otherwise waits for its stop or a cut.
-			replica := func(allowed func() bool) (_ service, stop func()) {
+			// replica handles jobs while allowed returns true, and otherwise waits for its stop or a cut. If hangs is set, one
+			// handler waits until Grace is over.
+			replica := func(allowed func() bool, hangs bool) (_ service, stop func()) {
+				options := options
+				var want error
+				if hangs {
+					options.Grace, want = 4*time.Second, amqpjms.ErrGraceOverrun
+				}
+				var hasHung atomic.Bool
 				consumer := dialService(t, s.broker.urlAt("amqp", proxy.hostPort), amqpjms.ClientOptions{})
 				running, cancel := context.WithCancel(t.Context())
 				var consuming sync.WaitGroup
 				consuming.Go(func() {
-					assert.NoError(t, consumer.Consume(running, j.consumer(), &options, func(ctx context.Context, v amqpjms.View) error {
+					err := consumer.Consume(running, j.consumer(), &options, func(ctx context.Context, v amqpjms.View) error {
 						if allowed() {
 							time.Sleep(5 * time.Millisecond) // which keeps the window small
 							return j.handle(ctx, v)
+						}
+						if hangs && hasHung.CompareAndSwap(false, true) {
+							<-ctx.Done()
 						}
 						select {
 						case <-ctx.Done():
 						case <-running.Done():
 						}
 						return context.Canceled
-					}))
+					})
+					assert.ErrorIs(t, err, want)
 				})
 				t.Cleanup(consuming.Wait)
 				return consumer, func() { cancel(); consuming.Wait(); consumer.close(t) }
 			}
 
 			j.add(inherited)
-			slow, stopSlow := replica(func() bool { return false })
+			slow, stopSlow := replica(func() bool { return false }, false)
 			j.await(func() bool { c := slow.Status().Consumers; return len(c) == 1 && c[0].Held == inherited })
 
 			var permits atomic.Int64
 			permits.Store(own + 10)
-			_, stopHeir := replica(func() bool { return permits.Add(-1) >= 0 })
+			_, stopHeir := replica(func() bool { return permits.Add(-1) >= 0 }, interruption == "hang")
 			j.series = "own"
 			j.add(own)
 			j.await(func() bool { return j.count() == own })
@@ -174,7 +185,7 @@ func TestWindowKeepsOrderAfterTakeover(t *testing.T) {
 				proxy.cut()
 			} else {
 				stopHeir()
-				replica(func() bool { return true })
+				replica(func() bool { return true }, false)
 			}
 			j.audit()
 			j.auditOrder(inherited)
