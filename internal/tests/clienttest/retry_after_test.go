@@ -493,3 +493,25 @@ func TestOthersPassRequestedWaitsAtOnce(t *testing.T) {
 		require.Equal(t, "good", g.handled.String())
 	})
 }
+
+func TestConsumeTxDropsTheOutputsOfAFailedAttempt(t *testing.T) {
+	withTxRigs(t, map[string]error{
+		"an error":                    io.EOF,
+		"RetryAfter":                  amqpjms.RetryAfter(time.Minute, io.EOF),
+		"RetryAfter without a reason": amqpjms.RetryAfter(time.Minute, nil),
+	}, func(t *testing.T, g *rig, failure error) {
+		g.dial()
+		g.publish("q", "succeeds", "never does")
+		o := deadAfter(3)
+		o.Limit = 2
+		require.NoError(t, <-g.consumeTx(o, func(_ context.Context, tx *amqpjms.Tx, v amqpjms.View) error {
+			err := sending(fmt.Sprint(textIn(v), " in attempt ", v.Attempt()), "out")(tx)
+			if err == nil && (textIn(v) != "succeeds" || v.Attempt() < 3) {
+				return failure
+			}
+			return err
+		}))
+		require.Equal(t, []string{"succeeds in attempt 3"}, g.queued("out"))
+		require.Equal(t, []string{"never does"}, g.queued("dead"))
+	})
+}
