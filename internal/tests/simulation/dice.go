@@ -11,6 +11,9 @@ type dice struct{ *rand.Rand }
 
 func newDice(seed int) dice { return dice{rand.New(rand.NewPCG(uint64(seed), 1))} }
 
+// newSideDice returns a seed's second series of choices. Drawing from it changes nothing that newDice decides.
+func newSideDice(seed int) dice { return dice{rand.New(rand.NewPCG(uint64(seed), 2))} }
+
 // oneIn reports true in one of n calls.
 func (d dice) oneIn(n int) bool { return d.IntN(n) == 0 }
 

@@ -204,6 +204,7 @@ func (w *world) judgeEnd() {
 		c.judgeOperations()
 		for _, j := range c.jobs {
 			w.judgeLimit(j)
+			w.judgeAcceptances(j)
 			w.judgeReports(j)
 			w.judgeForgotten(j)
 		}

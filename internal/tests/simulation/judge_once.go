@@ -39,6 +39,7 @@ func (m *message) isSplitTwice() bool {
 func (w *world) judgeOutcome(j *job, m *message, o protocol.Outcome) {
 	m.left, m.outcome = true, o
 	j.settled++
+	delete(j.unaccepted, m)
 	w.judgeKept(j, m, o)
 	givenUp := o == protocol.Rejected || m.deadLetters > 0
 	switch {
@@ -50,6 +51,20 @@ func (w *world) judgeOutcome(j *job, m *message, o protocol.Outcome) {
 		w.judgeGivenUp(j, m)
 	case m.to.transacted:
 		w.judgeOrder(j, m)
+	}
+}
+
+// judgeAcceptances checks at the end that a job has accepted each message whose handler has succeeded, so that the
+// message does not come again. That needs a connection without a fault, and a stop within Grace. In a transaction, the
+// acceptance belongs to the commit, so judgeArrival and judgeOutputs notice if it is missing.
+func (w *world) judgeAcceptances(j *job) {
+	if j.overran || j.client.killed {
+		return
+	}
+	for m, r := range j.unaccepted {
+		if !r.conn.socket.wasStruck {
+			w.fail(exactlyOnce, m, "%s has not accepted %s, although its handler has succeeded", j.name, m.label)
+		}
 	}
 }
 

@@ -32,6 +32,9 @@ func (w *world) judgeFinish(j *job, batch []*message, err error) {
 		if err == nil && !m.succeeded && !m.to.transacted {
 			w.judgeOrder(j, m)
 		}
+		if err == nil && !m.to.transacted {
+			j.unaccepted[m] = j.lastLink
+		}
 		if handsBack(err) {
 			m.handedBack++
 			j.goesOnWithout[m] = true

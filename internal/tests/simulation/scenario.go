@@ -109,6 +109,8 @@ type message struct {
 	outputs   []*message
 	reply     *message
 
+	sendsFirst bool // a run that fails sends the outputs and the reply before that
+
 	// These are for a handler that returns its failures with RetryAfter.
 	wait          time.Duration // 0 for another handler
 	givesNoReason bool          // it passes a nil error
@@ -128,11 +130,27 @@ type clientPlan struct {
 	name, id    string // id is its ClientID
 	start, stop time.Duration
 	ending      ending
+	cue         stopCue // or the zero value
 	maxSessions uint16
 	consumers   []consumerPlan
 	calls       []callPlan
 	hook        *hookPlan // or nil
 }
+
+// A stopCue stops a Client during a phase of a retry, unless its planned stop comes first.
+type stopCue struct {
+	phase retryPhase
+	nth   int     // of the phases of that kind, from 1
+	share float64 // of the phase that passes before the stop
+}
+
+// A retryPhase is a part of a message's retry.
+type retryPhase string
+
+const (
+	requestedWait   retryPhase = "requested wait"
+	repeatedAttempt retryPhase = "repeated attempt"
+)
 
 // A hookPlan describes a Client's ClientOptions.Observe.
 type hookPlan struct {
@@ -237,6 +255,9 @@ func (s *scenario) String() string {
 	}
 	for _, c := range s.clients {
 		fmt.Fprintf(&b, "%s starts at %v and %s (%v): ClientID %q, MaxSessions %d, Observe %t, %d calls that send\n", c.name, c.start, c.ending, c.stop, c.id, c.maxSessions, c.hook != nil, len(c.calls))
+		if c.cue.phase != "" {
+			fmt.Fprintf(&b, "  stops earlier, during its %s number %d\n", c.cue.phase, c.cue.nth)
+		}
 		for _, p := range c.consumers {
 			fmt.Fprintf(&b, "  consumes %s: Handlers %d, Held %d, Batch %d, Limit %d, UntilEmpty %t, Grace %v, Settled %t, NoSafetyCopy %t\n", p.from.name, p.handlers, p.held, p.batch, p.limit, p.untilEmpty, p.grace, p.listens, p.noSafetyCopy)
 		}

@@ -46,6 +46,10 @@ func choose(seed int) *scenario {
 	c.chooseWaits()
 	c.chooseHooks()
 	c.chance = c.dice
+
+	c.dice = newSideDice(seed)
+	c.chooseLateFailures()
+	c.chooseStopCues()
 	return &c.scenario
 }
 

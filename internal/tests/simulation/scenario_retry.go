@@ -24,3 +24,19 @@ func (c *chooser) chooseWaits() {
 		}
 	}
 }
+
+// chooseLateFailures lets the handlers of some messages send before they fail.
+func (c *chooser) chooseLateFailures() {
+	for _, m := range c.messages {
+		m.sendsFirst = m.isForHandler() && c.oneIn(2)
+	}
+}
+
+// chooseStopCues lets a retry bring the stop of some Clients forward. A planned time would rarely meet one.
+func (c *chooser) chooseStopCues() {
+	for _, p := range c.clients {
+		if p.ending != stays && c.oneIn(2) {
+			p.cue = stopCue{pick(c.dice, requestedWait, requestedWait, repeatedAttempt), c.between(1, 4), c.Float64()}
+		}
+	}
+}
