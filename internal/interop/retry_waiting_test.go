@@ -26,10 +26,15 @@ func TestManyWaitingRetries(t *testing.T) {
 	})
 	t.Run("Classic", func(t *testing.T) {
 		t.Parallel()
-		const entry = `<policyEntry queue=">" `
-		c := classicWith(t, strings.Replace(recommended(t, "classic.md"), entry, entry+`maxPageSize="20000" `, 1))
+		c := classicWithLargePages(t)
 		c.checkManyWaiting(t, c.queue(t, "orders"))
 	})
+}
+
+// classicWithLargePages starts a Classic with the recommended settings, whose consumers can hold 20,000 messages.
+func classicWithLargePages(t *testing.T) configured {
+	const entry = `<policyEntry queue=">" `
+	return classicWith(t, strings.Replace(recommended(t, "classic.md"), entry, entry+`maxPageSize="20000" `, 1))
 }
 
 // checkManyWaiting requires that 100 good messages pass 10,000 that wait ten minutes, and that the next consumer gets those

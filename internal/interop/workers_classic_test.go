@@ -1,0 +1,57 @@
+//go:build interop
+
+package interop
+
+import (
+	"context"
+	"log/slog"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/require"
+)
+
+// Classic needs quadratic time for releases, during which the next consumer gets nothing. So Workers leave their messages to
+// the end of the link, which must keep their order and their delivery counts.
+func TestStoppingWorkersReleaseNothingOnClassic(t *testing.T) {
+	const held, dispositionFromClient = 8000, "^client: 005315"
+	c := classicWithLargePages(t)
+	q := c.queue(t, "orders")
+	backlog := make([]*amqpjms.Message, held)
+	for i := range backlog {
+		backlog[i] = amqpjms.NewText(strconv.Itoa(i))
+	}
+	_, err := c.service(t).SendAll(limitedTo(t, 12*patience), amqpjms.Producer{Destination: q.destination, Mode: amqpjms.NonPersistent}, backlog)
+	require.NoError(t, err)
+
+	var frames frameLog
+	proxy := startFaultProxy(t, c.hostPort, func() proxyTaps { return proxyTaps{toBroker: frames.tap("client")} })
+	own := c.broker.connect(t, proxy.hostPort)
+	defer own.conn.Close()
+	from := amqpjms.Consumer{Peer: c.broker.peer, Destination: q.destination}
+	open, err := from.Open(patiently(t), own.conn, 1, -1)
+	require.NoError(t, err)
+	ctx, stop := context.WithCancel(limitedTo(t, 6*patience))
+	defer stop()
+	w := &amqpjms.Workers{Consumer: from, Handlers: 1, Held: held, Logger: slog.New(slog.DiscardHandler)}
+	err = w.Run(ctx, open.Receiver, func(_ context.Context, v amqpjms.View) (amqpjms.Outcome, error) {
+		if textIn(v) != strconv.Itoa(held-1) {
+			return 0, amqpjms.RetryAfter(time.Hour, errOutOfStock)
+		}
+		stop()
+		return amqpjms.Accepted, nil
+	})
+	require.ErrorIs(t, err, context.Canceled)
+	err = open.Leave(patiently(t))
+	require.Equal(t, 1, frames.count(dispositionFromClient), "only the last message has an outcome")
+	require.NoError(t, err)
+
+	next := c.service(t).mailbox(t, q.consumer())
+	for i := range held - 1 {
+		v := next.next(t)
+		require.Equal(t, strconv.Itoa(i), textIn(v))
+		require.EqualValues(t, 1, v.DeliveryCount())
+	}
+}
