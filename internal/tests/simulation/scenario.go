@@ -149,7 +149,7 @@ type retryPhase string
 
 const (
 	requestedWait   retryPhase = "requested wait"
-	repeatedAttempt retryPhase = "repeated attempt"
+	successfulRetry retryPhase = "successful retry" // an attempt after the last failure that is planned
 )
 
 // A hookPlan describes a Client's ClientOptions.Observe.

@@ -50,6 +50,7 @@ func choose(seed int) *scenario {
 	c.dice = newSideDice(seed)
 	c.chooseLateFailures()
 	c.chooseStopCues()
+	c.chooseVisitor()
 	return &c.scenario
 }
 

@@ -36,7 +36,31 @@ func (c *chooser) chooseLateFailures() {
 func (c *chooser) chooseStopCues() {
 	for _, p := range c.clients {
 		if p.ending != stays && c.oneIn(2) {
-			p.cue = stopCue{pick(c.dice, requestedWait, requestedWait, repeatedAttempt), c.between(1, 4), c.Float64()}
+			p.cue = c.stopCue()
 		}
 	}
+}
+
+func (c *chooser) stopCue() stopCue {
+	return stopCue{pick(c.dice, requestedWait, successfulRetry), c.between(1, 3), c.Float64()}
+}
+
+// chooseVisitor adds a Client that stays long enough for its cue to come, and enough retries for that. Its connection has
+// no fault, so the judge can demand the most of its stop. A long backlog has enough replicas already.
+func (c *chooser) chooseVisitor() {
+	if c.load == long || !c.oneIn(3) {
+		return
+	}
+	p := &clientPlan{name: "V1", stop: c.span + c.within(time.Minute), ending: pick(c.dice, closes, cancels), cue: c.stopCue()}
+	for _, q := range c.inputs {
+		consumer := c.consumer(q)
+		consumer.listens = c.oneIn(2)
+		p.consumers = append(p.consumers, consumer)
+		for _, m := range q.backlog {
+			if m.failures == 0 && c.oneIn(2) {
+				m.failures, m.wait = 1, c.during(time.Millisecond, time.Second)
+			}
+		}
+	}
+	c.clients = append(c.clients, p)
 }
