@@ -46,6 +46,11 @@ func choose(seed int) *scenario {
 	c.chooseWaits()
 	c.chooseHooks()
 	c.chance = c.dice
+
+	c.dice = newSideDice(seed)
+	c.chooseLateFailures()
+	c.chooseStopCues()
+	c.chooseVisitor()
 	return &c.scenario
 }
 
