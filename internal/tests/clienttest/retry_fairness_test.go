@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -206,6 +207,48 @@ func TestStopHandlesANewPreSettledMessageBetweenSlowRetries(t *testing.T) {
 		})
 		require.ErrorIs(t, err, amqpjms.ErrGraceOverrun)
 		require.Equal(t, "good", g.handled.String())
+	})
+}
+
+// The good messages use the credit that the stop is withdrawing. A slow retry that began before them would take all of Grace.
+func TestStopKeepsAHandlerAtRestForMessagesInFlight(t *testing.T) {
+	type handler = func(context.Context, amqpjms.View) error
+	withRigs(t, map[string]func(context.Context, *rig, handler) error{
+		"Client": func(ctx context.Context, g *rig, handle handler) error {
+			g.wrapSockets(newDelayedConn)
+			g.dial()
+			return g.Consume(ctx, preSettledQueue(), nil, handle)
+		},
+		"Workers": func(ctx context.Context, g *rig, handle handler) error {
+			options := &amqp.ConnOptions{IdleTimeout: -1, SASLType: amqp.SASLTypePlain("user", rigPassword)}
+			conn := must(amqp.NewConn(ctx, newDelayedConn(g.broker.Dial()), options))
+			defer conn.Close()
+			w := &amqpjms.Workers{Consumer: preSettledQueue(), Handlers: 1, Held: 10, Retries: 100, Grace: 30 * time.Second, Logger: g.options.Logger}
+			return w.Run(ctx, must(w.Consumer.Open(ctx, conn, 1, -1)).Receiver, func(ctx context.Context, v amqpjms.View) (amqpjms.Outcome, error) {
+				return 0, handle(ctx, v)
+			})
+		},
+	}, func(t *testing.T, g *rig, consume func(context.Context, *rig, handler) error) {
+		g.publish("q", "bad", "bad too")
+		ctx, stop := context.WithCancel(g.within(time.Hour))
+		defer stop()
+		defer time.Sleep(time.Minute) // for the handler that outlasts Grace
+		timeouts := 0
+		err := consume(ctx, g, func(_ context.Context, v amqpjms.View) error {
+			if !strings.HasPrefix(textIn(v), "bad") {
+				_, err := io.WriteString(&g.handled, textIn(v))
+				return err
+			}
+			time.Sleep(31 * time.Second)
+			timeouts++
+			if timeouts == 4 {
+				time.AfterFunc(time.Second, stop)
+				time.AfterFunc(time.Second+oneTrip/2, func() { g.publish("q", "1", "2", "3") })
+			}
+			return io.EOF
+		})
+		require.ErrorIs(t, err, amqpjms.ErrGraceOverrun)
+		require.Equal(t, []string{"1", "2", "3"}, g.calls())
 	})
 }
 
