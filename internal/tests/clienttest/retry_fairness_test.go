@@ -252,6 +252,32 @@ func TestStopKeepsAHandlerAtRestForMessagesInFlight(t *testing.T) {
 	})
 }
 
+// The stop waits for Key before it ends a handler's rest. That must not delay a message which has asked for a long wait.
+func TestStopRetriesAPreSettledMessageWhileKeyIsSlow(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", "later")
+		defer time.Sleep(time.Minute) // for the work that outlasts Grace
+		time.AfterFunc(time.Second, func() { g.publish("q", "slow") })
+		o := &amqpjms.ConsumeOptions{Key: func(v amqpjms.View) (amqpjms.GroupKey, error) {
+			if textIn(v) == "slow" {
+				time.Sleep(40 * time.Second)
+			}
+			return amqpjms.GroupKey{}, nil
+		}}
+		var retriedAt time.Time
+		start := time.Now()
+		_ = g.Consume(g.canceledAfter(2*time.Second), preSettledQueue(), o, func(_ context.Context, v amqpjms.View) error {
+			if textIn(v) == "later" && v.Attempt() == 1 {
+				return amqpjms.RetryAfter(time.Hour, io.EOF)
+			}
+			retriedAt = cmp.Or(retriedAt, time.Now())
+			return nil
+		}) // whether the slow message still finishes after Grace is a race
+		require.WithinDuration(t, start, retriedAt, 10*time.Second)
+	})
+}
+
 func TestJobDoesNotRestWhileItsQueueIsEmpty(t *testing.T) {
 	const attempts, each = 5, 30 * time.Second
 	withRig(t, func(t *testing.T, g *rig) {
