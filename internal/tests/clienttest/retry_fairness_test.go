@@ -265,16 +265,17 @@ func TestStopRetriesAPreSettledMessageWhileKeyIsSlow(t *testing.T) {
 			}
 			return amqpjms.GroupKey{}, nil
 		}}
-		var retriedAt time.Time
-		start := time.Now()
-		_ = g.Consume(g.canceledAfter(2*time.Second), preSettledQueue(), o, func(_ context.Context, v amqpjms.View) error {
-			if textIn(v) == "later" && v.Attempt() == 1 {
-				return amqpjms.RetryAfter(time.Hour, io.EOF)
-			}
-			retriedAt = cmp.Or(retriedAt, time.Now())
-			return nil
-		}) // whether the slow message still finishes after Grace is a race
-		require.WithinDuration(t, start, retriedAt, 10*time.Second)
+		inBackground(func() error {
+			return g.Consume(g.canceledAfter(2*time.Second), preSettledQueue(), o, func(_ context.Context, v amqpjms.View) error {
+				if textIn(v) == "later" && v.Attempt() == 1 {
+					return amqpjms.RetryAfter(time.Hour, io.EOF)
+				}
+				_, err := io.WriteString(&g.handled, textIn(v))
+				return err
+			})
+		})
+		time.Sleep(10 * time.Second)
+		require.Equal(t, "later", g.handled.String())
 	})
 }
 
