@@ -210,6 +210,37 @@ func (r *Reader) Name() []byte {
 	return v.variable(codeSym8)
 }
 
+// Pair reads a key and a value of any type, like [Reader.Skip]. It returns the unchecked bytes of the key, and the type of
+// the value. keyType is String or Symbol. For a key of another type, and on error, it returns nil and None.
+func (r *Reader) Pair(keyType Type) (name []byte, value Type) {
+	b, key := r.b, uint(r.off)
+	if key+1 < uint(len(b)) && typeOf(b[key]) == keyType && sizes[b[key]] == size8 { // as nearly all
+		if at := key + 2 + uint(b[key+1]); at < uint(len(b)) {
+			size := uint(sizes[b[at]])
+			isShort := size < size8
+			if size == size8 && at+1 < uint(len(b)) {
+				size, isShort = 1+uint(b[at+1]), true
+			}
+			if isShort && at+size < uint(len(b)) {
+				r.off = int(at + 1 + size)
+				return b[key+2 : at : at], typeOf(b[at])
+			}
+		}
+	}
+	return r.rarePair(keyType)
+}
+
+func (r *Reader) rarePair(keyType Type) (name []byte, value Type) {
+	isName := r.Next() == keyType
+	key := r.Value()
+	value = r.Next()
+	r.Skip()
+	if !isName || r.err != nil {
+		return nil, None
+	}
+	return TextOf(key), value
+}
+
 // Seek searches a map of pairs for a symbol key. It stops before the value of the first match, and
 // returns false if there is none. It skips other keys and values of any type.
 func (r *Reader) Seek(pairs int, symbol string) bool {

@@ -114,3 +114,26 @@ func TestSkipBeforeMuch(t *testing.T) {
 	r.SkipMap()
 	require.Equal(t, &Error{Offset: 2, Err: io.ErrUnexpectedEOF}, r.Err())
 }
+
+// Pair is a shortcut for reading a key with Value, and skipping what follows.
+func TestPairReadsAsSkipDoes(t *testing.T) {
+	for _, key := range skipped() {
+		for _, value := range skipped() {
+			whole := key + value + "\x40"
+			for end := range len(whole) + 1 {
+				for _, keyType := range []Type{String, Symbol} {
+					got, want := NewReader([]byte(whole[:end])), NewReader([]byte(whole[:end]))
+					isName := want.Next() == keyType
+					wantName := TextOf(want.Value())
+					wantType := want.Next()
+					want.Skip()
+					if !isName || want.Err() != nil {
+						wantName, wantType = nil, None
+					}
+					name, typ := got.Pair(keyType)
+					require.Equal(t, []any{wantName, wantType, want}, []any{name, typ, got}, "%x as a %v", whole[:end], keyType)
+				}
+			}
+		}
+	}
+}
