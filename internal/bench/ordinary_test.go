@@ -39,7 +39,7 @@ func measureProperties(b *testing.B, row string, peer amqpjms.Peer, entries []am
 	text := amqpjms.NewText(strings.Repeat("x", 256)).Body
 	sent := text.Outgoing(peer) // some peers take text as data
 	measureWhole(b, row, peer,
-		func() amqpjms.Message { return amqpjms.Message{Body: text, Properties: slices.Clone(entries)} },
+		func() ([]amqpjms.Entry, amqpjms.Body) { return slices.Clone(entries), text },
 		func() (properties map[string]any, value any, data [][]byte) {
 			return entryMap(entries), sent.Value, sent.Data
 		})
@@ -48,12 +48,13 @@ func measureProperties(b *testing.B, row string, peer amqpjms.Peer, entries []am
 // measureMap measures a MapMessage. Only amqpjms copies the map, and sorts its keys.
 func measureMap(b *testing.B, row string, peer amqpjms.Peer, entries []amqpjms.Entry) {
 	measureWhole(b, row, peer,
-		func() amqpjms.Message { return amqpjms.Message{Body: must(amqpjms.MapBody(entryMap(entries)))} },
+		func() ([]amqpjms.Entry, amqpjms.Body) { return nil, must(amqpjms.MapBody(entryMap(entries))) },
 		func() (properties map[string]any, value any, data [][]byte) { return nil, entryMap(entries), nil })
 }
 
-// measureWhole measures writing and reading the message that ours makes. theirs makes the same content for go-amqp.
-func measureWhole(b *testing.B, row string, peer amqpjms.Peer, ours func() amqpjms.Message, theirs func() (map[string]any, any, [][]byte)) {
+// measureWhole measures writing and reading a message with the properties and body from ours. theirs makes the same for go-amqp.
+func measureWhole(b *testing.B, row string, peer amqpjms.Peer,
+	ours func() ([]amqpjms.Entry, amqpjms.Body), theirs func() (map[string]any, any, [][]byte)) {
 	now, id := sentAt(), amqpjms.NewID()
 	producer := amqpjms.Producer{Peer: peer, Destination: amqpjms.Queue.Named("orders")}
 	write := func() ([]byte, error) {
@@ -61,7 +62,8 @@ func measureWhole(b *testing.B, row string, peer amqpjms.Peer, ours func() amqpj
 		if err != nil {
 			return nil, err
 		}
-		m := ours()
+		var m amqpjms.Message
+		m.Properties, m.Body = ours()
 		return amqpjms.Editor{Peer: peer}.Append(nil, stamp, &m)
 	}
 	encoded := must(write())
