@@ -13,7 +13,7 @@ const (
 	limitCountsFewer        exception = "docs/troubleshooting.md: After a dropped connection, a job can handle fewer distinct messages"
 	limitCountsMore         exception = "docs/troubleshooting.md: and `ConsumeTx` can move more"
 	routerHasNoTransactions exception = "docs/brokers/others.md: A router can forward a transaction's messages without waiting for the commit"
-	scheduleSplitsCommit    exception = "docs/brokers/classic.md: the commit fails, but its other messages still arrive"
+	scheduleSplitsCommit    exception = "docs/brokers/classic.md: it reports a failed commit, but does not roll back"
 	outcomeCanBeLost        exception = "client_consume.go: A written outcome can still be lost"
 	commitMayBeUnknown      exception = "client_consume.go: Settled is not called if a message's commit has an unknown outcome"
 	returnFreesHandler      exception = "client_consume.go: The Client delays that return and frees the handler meanwhile"
@@ -21,7 +21,7 @@ const (
 
 	// Rule 2.
 	handlerSendsAgain      exception = "docs/services.md: the order comes again, and a second invoice goes out"
-	scheduleRepeatsOutputs exception = "docs/brokers/classic.md: its other messages still arrive, perhaps twice"
+	scheduleRepeatsOutputs exception = "docs/brokers/classic.md: other messages still arrive, perhaps twice"
 	commitMissesInputs     exception = "docs/troubleshooting.md: An administrator closed the consumer's link during a commit"
 
 	// Rule 3.

@@ -309,8 +309,11 @@ func orderCases() []exceptionCase {
 			returnBehind(b)
 		}, overtake, changes{
 			"they arrived in order": inOrder,
-			"it was an earlier delivery": func(b *books) {
+			"an earlier delivery has arrived since": func(b *books) {
 				b.deliver(b.r, b.earlier, lateDelivery-2)
+				for _, arrival := range b.r.conn.socket.down.awaited {
+					arrival.call()
+				}
 				returnBehind(b)
 			},
 		}},
