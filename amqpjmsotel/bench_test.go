@@ -47,7 +47,7 @@ func BenchmarkModule(b *testing.B) {
 
 func withEachProvider(b *testing.B, op string, loop func(*testing.B, *amqpjms.Client)) {
 	for _, providers := range []string{"no-hook", "no-op", "SDK"} {
-		b.Run("op="+op+"/lib="+providers, func(b *testing.B) {
+		b.Run(op+"/lib="+providers, func(b *testing.B) {
 			broker := amqpjmstest.NewBroker()
 			b.Cleanup(broker.Close)
 			options := broker.Options()
