@@ -95,6 +95,17 @@ func readingParts(peer amqpjms.Peer, encoded []byte) func(b *testing.B) {
 	})
 }
 
+// BenchmarkUnusualNames is like BenchmarkOrdinary, for 30 properties whose names need the full rules.
+func BenchmarkUnusualNames(b *testing.B) {
+	withKey, cyrillic := usualEntries(30), usualEntries(30)
+	withKey[0] = amqpjms.Entry{Name: "_AMQ_LVQ_NAME", Value: "apples"}
+	for i := range cyrillic {
+		cyrillic[i].Name = fmt.Sprint("заказ", i)
+	}
+	measureProperties(b, "a broker's name first", amqpjms.Artemis(), withKey)
+	measureProperties(b, "Cyrillic names", amqpjms.Artemis(), cyrillic)
+}
+
 // BenchmarkLargeText reads a text of 1 MiB. go-amqp does not check that it is UTF-8.
 func BenchmarkLargeText(b *testing.B) {
 	for _, row := range []struct{ script, sentence string }{

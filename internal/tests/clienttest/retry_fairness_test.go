@@ -252,30 +252,38 @@ func TestStopKeepsAHandlerAtRestForMessagesInFlight(t *testing.T) {
 	})
 }
 
-// The stop waits for Key before it ends a handler's rest. That must not delay a message which has asked for a long wait.
-func TestStopRetriesAPreSettledMessageWhileKeyIsSlow(t *testing.T) {
-	withRig(t, func(t *testing.T, g *rig) {
+// The stop shortens the wait of one message, whose retry then takes all of Grace. Key is still running for a good message.
+func TestStopQueuesWhatHasArrivedBeforeItEndsAWait(t *testing.T) {
+	type row struct {
+		keyTakes time.Duration
+		calls    []string
+	}
+	withRigs(t, map[string]row{
+		"within Grace": {2 * time.Second, []string{"later", "good", "later"}},
+		"after Grace":  {40 * time.Second, []string{"later", "good"}},
+	}, func(t *testing.T, g *rig, row row) {
 		g.dial()
 		g.publish("q", "later")
-		defer time.Sleep(time.Minute) // for the work that outlasts Grace
-		time.AfterFunc(time.Second, func() { g.publish("q", "slow") })
+		time.AfterFunc(time.Second, func() { g.publish("q", "good") })
 		o := &amqpjms.ConsumeOptions{Key: func(v amqpjms.View) (amqpjms.GroupKey, error) {
-			if textIn(v) == "slow" {
-				time.Sleep(40 * time.Second)
+			if textIn(v) == "good" {
+				time.Sleep(row.keyTakes)
 			}
 			return amqpjms.GroupKey{}, nil
 		}}
-		inBackground(func() error {
-			return g.Consume(g.canceledAfter(2*time.Second), preSettledQueue(), o, func(_ context.Context, v amqpjms.View) error {
-				if textIn(v) == "later" && v.Attempt() == 1 {
-					return amqpjms.RetryAfter(time.Hour, io.EOF)
-				}
-				_, err := io.WriteString(&g.handled, textIn(v))
+		err := g.Consume(g.canceledAfter(2*time.Second), preSettledQueue(), o, func(_ context.Context, v amqpjms.View) error {
+			_, err := io.WriteString(&g.handled, textIn(v))
+			if textIn(v) == "good" {
 				return err
-			})
+			}
+			if v.Attempt() > 1 {
+				time.Sleep(31 * time.Second)
+			}
+			return amqpjms.RetryAfter(time.Hour, io.EOF)
 		})
-		time.Sleep(10 * time.Second)
-		require.Equal(t, "later", g.handled.String())
+		require.ErrorIs(t, err, amqpjms.ErrGraceOverrun)
+		time.Sleep(time.Minute)
+		require.Equal(t, row.calls, g.calls())
 	})
 }
 

@@ -77,6 +77,15 @@ func (b *books) deliver(r *receiver, m *message, returns int) *entry {
 	return e
 }
 
+// arrive lets what the broker has sent reach the Client.
+func (b *books) arrive() {
+	down := b.r.conn.socket.down
+	for _, arrival := range down.awaited {
+		arrival.call()
+	}
+	down.awaited = nil
+}
+
 // on changes the product.
 func on(h quirks) func(*books) { return func(b *books) { b.quirks = h } }
 
@@ -306,14 +315,22 @@ func orderCases() []exceptionCase {
 		}},
 		{limitPreventsCatchUp, rabbitMQ(), func(b *books) {
 			b.deliver(b.r, b.earlier, lateDelivery-1)
+			b.arrive()
+			b.c.stopping = true
+			b.deliver(b.r, b.earlier, 0)
+			b.arrive()
 			returnBehind(b)
 		}, overtake, changes{
 			"they arrived in order": inOrder,
-			"an earlier delivery has arrived since": func(b *books) {
+			"an earlier delivery has arrived before the stop": func(b *books) {
+				b.c.stopping = false
 				b.deliver(b.r, b.earlier, lateDelivery-2)
-				for _, arrival := range b.r.conn.socket.down.awaited {
-					arrival.call()
-				}
+				b.arrive()
+				returnBehind(b)
+			},
+			"the late delivery has not arrived": func(b *books) {
+				b.c.stopping, b.r.nearLimit = false, false
+				b.deliver(b.r, b.earlier, lateDelivery-1)
 				returnBehind(b)
 			},
 		}},
@@ -331,9 +348,7 @@ func orderCases() []exceptionCase {
 				b.r.unsettled = map[uint32]*entry{1: {message: b.earlier}, 2: {message: b.m}}
 				b.r.conn.socket.down.awaited = nil
 				b.r.noteGrouped()
-				for _, arrival := range b.r.conn.socket.down.awaited {
-					arrival.call()
-				}
+				b.arrive()
 				returnBehind(b)
 			},
 		}},

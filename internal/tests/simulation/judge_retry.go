@@ -57,8 +57,9 @@ func (j *job) mayHaveCounted(d *delivery, n int) bool {
 	return n == d.attempt || d.attempt == 0 && j.hadRefusal && n > 0 && n <= j.calls[d.message]
 }
 
-// noteAttempt notes what a handler has returned for a delivery, and the wait that it has requested with that.
-func (w *world) noteAttempt(j *job, d *delivery, err error, wait time.Duration) {
+// noteAttempt notes what a handler has returned for a delivery, and the wait that it has requested with that. If
+// the handler has outlasted its link or Grace, no retry will come, so its message does not count as waiting.
+func (w *world) noteAttempt(j *job, d *delivery, err error, wait time.Duration, isAbandoned bool) {
 	switch {
 	case err == nil:
 		d.finished = !j.from.transacted // a commit can still fail
@@ -71,7 +72,7 @@ func (w *world) noteAttempt(j *job, d *delivery, err error, wait time.Duration) 
 			d.failed++
 		}
 		if wait >= time.Millisecond { // Backoff replaces a shorter one
-			d.due, j.waiting[d.message] = w.now()+wait, true
+			d.due, j.waiting[d.message] = w.now()+wait, j.waiting[d.message] || !isAbandoned
 			w.upset(d.due)
 		}
 	}
