@@ -255,18 +255,17 @@ func TestStopKeepsAHandlerAtRestForMessagesInFlight(t *testing.T) {
 // The stop shortens the wait of one message, whose retry then takes all of Grace. Key is still running for a good message.
 func TestStopQueuesWhatHasArrivedBeforeItEndsAWait(t *testing.T) {
 	type row struct {
-		keyTakes, firstAttemptTakes time.Duration
-		calls                       []string
+		keyTakes time.Duration
+		calls    []string
 	}
 	withRigs(t, map[string]row{
-		"within Grace":                 {2 * time.Second, 0, []string{"later", "good", "later"}},
-		"after Grace":                  {40 * time.Second, 0, []string{"later", "good"}},
-		"wait requested during a stop": {2 * time.Second, 2100 * time.Millisecond, []string{"later", "good", "later"}},
+		"within Grace": {2 * time.Second, []string{"later", "good", "later"}},
+		"after Grace":  {40 * time.Second, []string{"later", "good"}},
 	}, func(t *testing.T, g *rig, row row) {
 		g.dial()
 		g.publish("q", "later")
 		time.AfterFunc(time.Second, func() { g.publish("q", "good") })
-		o := &amqpjms.ConsumeOptions{Held: 10, Key: func(v amqpjms.View) (amqpjms.GroupKey, error) {
+		o := &amqpjms.ConsumeOptions{Key: func(v amqpjms.View) (amqpjms.GroupKey, error) {
 			if textIn(v) == "good" {
 				time.Sleep(row.keyTakes)
 			}
@@ -277,9 +276,7 @@ func TestStopQueuesWhatHasArrivedBeforeItEndsAWait(t *testing.T) {
 			if textIn(v) == "good" {
 				return err
 			}
-			if v.Attempt() == 1 {
-				time.Sleep(row.firstAttemptTakes)
-			} else {
+			if v.Attempt() > 1 {
 				time.Sleep(31 * time.Second)
 			}
 			return amqpjms.RetryAfter(time.Hour, io.EOF)
@@ -290,20 +287,21 @@ func TestStopQueuesWhatHasArrivedBeforeItEndsAWait(t *testing.T) {
 	})
 }
 
-// The stop keeps only one handler for the messages that are still in Key. The others retry the messages that wait.
-func TestStopRetriesPreSettledMessagesWhileKeyIsSlow(t *testing.T) {
-	withRigs(t, map[string]int{"one waits": 1, "more wait than there are handlers": 5}, func(t *testing.T, g *rig, waiting int) {
+// A handler is left for the message that is still in Key, so the stop need not wait for Key before it ends a wait.
+func TestStopRetriesOnASpareHandlerWhileKeyIsSlow(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		defer time.Sleep(time.Minute) // for work that outlasts Grace
 		g.dial()
-		g.publish("q", numbered("later", waiting)...)
+		g.publish("q", "later")
 		time.AfterFunc(time.Second, func() { g.publish("q", "good") })
-		o := &amqpjms.ConsumeOptions{Handlers: 2, Held: 10, Key: func(v amqpjms.View) (amqpjms.GroupKey, error) {
+		o := &amqpjms.ConsumeOptions{Handlers: 2, Key: func(v amqpjms.View) (amqpjms.GroupKey, error) {
 			if textIn(v) == "good" {
 				time.Sleep(28 * time.Second)
 			}
 			return amqpjms.GroupKey{}, nil
 		}}
 		err := g.Consume(g.canceledAfter(2*time.Second), preSettledQueue(), o, func(_ context.Context, v amqpjms.View) error {
-			if textIn(v) != "good" {
+			if textIn(v) == "later" {
 				if v.Attempt() == 1 {
 					return amqpjms.RetryAfter(time.Hour, io.EOF)
 				}
@@ -313,7 +311,7 @@ func TestStopRetriesPreSettledMessagesWhileKeyIsSlow(t *testing.T) {
 			return err
 		})
 		require.NoError(t, err)
-		require.ElementsMatch(t, append(numbered("later", waiting), "good"), g.calls())
+		require.Equal(t, []string{"later", "good"}, g.calls())
 	})
 }
 
