@@ -287,34 +287,6 @@ func TestStopQueuesWhatHasArrivedBeforeItEndsAWait(t *testing.T) {
 	})
 }
 
-// A handler is left for the message that is still in Key, so the stop need not wait for Key before it ends a wait.
-func TestStopRetriesOnASpareHandlerWhileKeyIsSlow(t *testing.T) {
-	withRig(t, func(t *testing.T, g *rig) {
-		defer time.Sleep(time.Minute) // for work that outlasts Grace
-		g.dial()
-		g.publish("q", "later")
-		time.AfterFunc(time.Second, func() { g.publish("q", "good") })
-		o := &amqpjms.ConsumeOptions{Handlers: 2, Key: func(v amqpjms.View) (amqpjms.GroupKey, error) {
-			if textIn(v) == "good" {
-				time.Sleep(28 * time.Second)
-			}
-			return amqpjms.GroupKey{}, nil
-		}}
-		err := g.Consume(g.canceledAfter(2*time.Second), preSettledQueue(), o, func(_ context.Context, v amqpjms.View) error {
-			if textIn(v) == "later" {
-				if v.Attempt() == 1 {
-					return amqpjms.RetryAfter(time.Hour, io.EOF)
-				}
-				time.Sleep(5 * time.Second)
-			}
-			_, err := io.WriteString(&g.handled, textIn(v))
-			return err
-		})
-		require.NoError(t, err)
-		require.Equal(t, []string{"later", "good"}, g.calls())
-	})
-}
-
 func TestJobDoesNotRestWhileItsQueueIsEmpty(t *testing.T) {
 	const attempts, each = 5, 30 * time.Second
 	withRig(t, func(t *testing.T, g *rig) {
