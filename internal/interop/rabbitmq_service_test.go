@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -17,23 +18,33 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// With the commands of rabbitmq.md and nil options, each failure makes exactly one dead letter.
+// With the commands of rabbitmq.md, each failure makes exactly one dead letter, with and without the option DeadLetter.
 func TestOneLetterForEachFailureOnRabbitMQ(t *testing.T) {
 	t.Parallel()
-	program := filepath.Join(t.TempDir(), "service")
-	require.NoError(t, os.WriteFile(program+".go", []byte(blockBelow(t, "../../docs/services.md", "A complete service")), 0o600))
-	outputOf(t, exec.Command("go", "build", "-o", program, program+".go"))
+	build := func(source string) string {
+		program := filepath.Join(t.TempDir(), "service")
+		require.NoError(t, os.WriteFile(program+".go", []byte(source), 0o600))
+		outputOf(t, exec.Command("go", "build", "-o", program, program+".go"))
+		return program
+	}
+	const option = `DeadLetter: amqpjms.Queue.Named("dead.orders")`
+	source := blockBelow(t, "../../docs/services.md", "A complete service")
+	require.Contains(t, source, option)
+	asPrinted, withDefaults := build(source), build(strings.Replace(source, option, "", 1))
 
 	b := installedRabbitMQ()
 	c := b.startConfigured(t, b.configure(t), "")
 	c.shortenIntervals(t)
 	orders, dead := c.declareAsRecommended(t, "orders", "quorum")
 	invoices, _ := c.declareAsRecommended(t, "invoices", "quorum")
+	c.server.shell(t, strings.NewReplacer(`"name": "dead"`, `"name": "dead.orders"`, "/tmp", t.TempDir()).Replace(recommended(t, "rabbitmq.md")))
+	c.awaitListed(t, "list_queues name type", "dead.orders\tclassic")
+	deadOrders := node{destination: amqpjms.Queue.Named("dead.orders")}
 	// This user has only the page's permissions for Send and Consume.
 	c.server.shell(t, `rabbitmqctl add_user shop secret; rabbitmqctl set_permissions shop '^$' '^amq\.default$' '^orders$'`)
 
 	// serve has the service handle good orders and bad ones, and returns the ids of the bad ones.
-	serve := func(t *testing.T, login string) (bad []string) {
+	serve := func(t *testing.T, program, login string) (bad []string) {
 		s := c.service(t)
 		var all []*amqpjms.Message
 		var want []string
@@ -70,13 +81,19 @@ func TestOneLetterForEachFailureOnRabbitMQ(t *testing.T) {
 
 	for name, login := range map[string]string{"all permissions": "guest:guest", "the fewest permissions": "shop:secret"} {
 		t.Run(name, func(t *testing.T) {
-			bad := serve(t, login)
+			bad := serve(t, withDefaults, login)
 			assert.ElementsMatch(t, bad, takeLetters(t, dead, len(bad)))
+			requireNoOtherLetter(t)
+		})
+		t.Run(name+", as printed", func(t *testing.T) {
+			bad := serve(t, asPrinted, login)
+			assert.ElementsMatch(t, bad, takeLetters(t, deadOrders, len(bad)))
+			c.service(t).requireOnly(t, deadOrders)
 			requireNoOtherLetter(t)
 		})
 	}
 	t.Run("a replay returns each order once", func(t *testing.T) {
-		bad := serve(t, "guest:guest")
+		bad := serve(t, withDefaults, "guest:guest")
 		c.awaitListed(t, "list_queues name messages", fmt.Sprint("dead\t", len(bad)))
 		_, err := c.service(t).Replay(patiently(t), dead.destination, nil)
 		require.NoError(t, err)

@@ -102,8 +102,8 @@ func (r safetyRabbit) testMissingPermissions(t *testing.T) {
 		c, q := r.as(t, user), r.queue(t, user+".orders")
 		b := refusePayments(t, admin, c, q)
 		c.requireAdvice(t, safetyQueueOf(q))
+		safety := r.queue(t, safetyQueueOf(q).destination.Name) // before the permissions, with which the Client could declare it first
 		repairs = append(repairs, func() {
-			safety := r.queue(t, safetyQueueOf(q).destination.Name)
 			c.awaitGivenUp(t, len(b.sent))
 			b.requireIn(t, admin, safety)
 			assert.Zero(t, c.Status().Reconnects, user)
