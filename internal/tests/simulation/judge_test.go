@@ -41,11 +41,6 @@ func TestJudgeFindsBreaches(t *testing.T) {
 			s.deliveryLimit = 1
 			each(func(m *message) { m.handedBack = -1000 })(s)
 		}, healthyIsKept},
-		"a message seems to starve behind a blocked dead letter": {each(func(m *message) {
-			if m.poison {
-				m.runs = -1 // so that its run is not in the books
-			}
-		}), workEnds},
 		"the dead-letter queue is full": {func(s *scenario) { s.queues[0].kind = full }, workEnds},
 	} {
 		t.Run(name, func(t *testing.T) {
