@@ -21,6 +21,9 @@ func IdentifierLen(s string) int {
 			at++
 			continue
 		}
+		if c == '-' || c == '.' { // the usual ends, for which searching the tables of Unicode is slow
+			break
+		}
 		r, n := utf8.DecodeRuneInString(s[at:])
 		if !identifierStart(r) && (at == 0 || !identifierPart(r)) {
 			break
