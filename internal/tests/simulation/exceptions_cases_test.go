@@ -271,6 +271,16 @@ func orderCases() []exceptionCase {
 			b.judgeFinish(b.j, []*message{b.earlier}, errHandBack())
 			b.deliver(b.r, b.earlier, 1)
 		}, overtake, changes{"it came back before the later one arrived": inOrder}},
+		{groupGoesOn, artemis(), func(b *books) {
+			inOrder(b)
+			b.judgeFinish(b.j, []*message{b.earlier}, errHandBack())
+			lost := b.attach(b.j)
+			lost.conn.socket.failed = true
+			b.deliver(lost, b.earlier, 1)
+		}, overtake, changes{
+			"it then came back on a live connection, before the later one": inOrder,
+			"it was never handed back":                                     func(b *books) { clear(b.j.goesOnWithout) },
+		}},
 		{brokerHasNoGroups, rabbitMQ(), func(b *books) {
 			b.deliver(b.otherReceiver(), b.earlier, 0)
 			b.deliver(b.r, b.m, 0)
