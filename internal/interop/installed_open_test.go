@@ -3,6 +3,7 @@
 package interop
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -124,4 +125,30 @@ func TestOwnConnectionWithoutAPeer(t *testing.T) {
 		s.transmit(t, s.queue(t, s.name).destination, text("declared"))
 		require.Equal(t, "declared", must(must(c.Open(patiently(t), s.conn, 1, 1)).Receiver.Receive(patiently(t), nil)).Value)
 	})
+}
+
+// The deadlines end at each step of Open, and so also while its attach is unanswered.
+func TestCanceledOpenSparesOtherLinksOnArtemis(t *testing.T) {
+	t.Parallel()
+	s := installedArtemis().site(t)
+	waiting, other := s.plainQueue(t, "waiting"), s.plainQueue(t, "other")
+	sender, receiver := s.plainSender(t, other.address), s.plainReceiver(t, other.source)
+	from := amqpjms.Consumer{Peer: s.broker.peer, Destination: amqpjms.Queue.Named(waiting.address)}
+	canceled := 0
+	for i := range 600 {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Duration(i%60)*50*time.Microsecond)
+		if open, err := from.Open(ctx, s.conn, 1, 1); err == nil {
+			require.NoError(t, open.Leave(patiently(t)))
+		} else {
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			canceled++
+		}
+		cancel()
+		if i%10 == 0 {
+			s.requireAlive(t, sender, receiver)
+		}
+	}
+	require.NotZero(t, canceled)
+	require.NoError(t, s.plainSender(t, waiting.address).Send(patiently(t), &amqp.Message{Value: "kept"}, nil))
+	require.Equal(t, []string{"kept"}, s.service(t).textsIn(t, waiting.address), "a canceled Open must leave no link that takes messages")
 }

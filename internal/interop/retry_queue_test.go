@@ -13,7 +13,8 @@ import (
 )
 
 // In each of these setups, Artemis accepts a delayed copy that is sent to the source, and the consumer then misses that copy
-// or a newer message. With a separate retry queue it gets both. recipeRetryQueue runs that advice on every broker.
+// or a newer message, unless the Client refuses the copy. With a separate retry queue it gets both.
+// recipeRetryQueue runs that advice on every broker.
 func TestRetryQueueAtArtemis(t *testing.T) {
 	t.Parallel()
 	server := artemisWith(t, recommended(t, "artemis.md"), lastValueQueues, `<!-- inside <address-settings> -->
@@ -23,8 +24,10 @@ func TestRetryQueueAtArtemis(t *testing.T) {
 	for _, setup := range []string{"last", "ring", "full", "diverted", "named"} {
 		running.Go(func() {
 			t.Run(setup, func(t *testing.T) {
-				inSource, _ := server.again(t).retryOlder(t, setup, true)
-				require.Len(t, inSource, 1, "after a copy to the source")
+				if setup != "named" { // there the Client refuses that copy; see TestMoveToAQueueOnAnotherAddress
+					inSource, _ := server.again(t).retryOlder(t, setup, true)
+					require.Len(t, inSource, 1, "after a copy to the source")
+				}
 				inSource, retried := server.again(t).retryOlder(t, setup, false)
 				require.Equal(t, []string{"newer"}, inSource)
 				require.Equal(t, []string{"older"}, retried)

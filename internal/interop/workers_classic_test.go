@@ -55,3 +55,39 @@ func TestStoppingWorkersReleaseNothingOnClassic(t *testing.T) {
 		require.EqualValues(t, 1, v.DeliveryCount())
 	}
 }
+
+// Messages keep arriving while the last handler finishes. Each must be handled, or still be in the queue.
+func TestStoppingPreSettledWorkersLoseNothingOnClassic(t *testing.T) {
+	t.Parallel()
+	const count = 40
+	s := installedActiveMQ().site(t)
+	c, q := s.service(t), s.node(t, "queue")
+	from := amqpjms.Consumer{Peer: s.broker.peer, Destination: q.destination, PreSettled: true}
+	open, err := from.Open(patiently(t), s.conn, 1, -1)
+	require.NoError(t, err)
+	ctx, stop := context.WithCancel(patiently(t))
+	defer stop()
+	want := []string{"slow"}
+	c.sendTexts(t, q, "slow")
+	var handled []string
+	w := &amqpjms.Workers{Consumer: from, Handlers: 1, Held: 2 * count}
+	err = w.Run(ctx, open.Receiver, func(ctx context.Context, v amqpjms.View) (amqpjms.Outcome, error) {
+		handled = append(handled, textIn(v))
+		if textIn(v) != "slow" {
+			return amqpjms.Accepted, nil
+		}
+		stop()
+		for i := range count {
+			time.Sleep(50 * time.Millisecond)
+			want = append(want, strconv.Itoa(i))
+			if _, err := c.Send(ctx, q.producer(), amqpjms.NewText(strconv.Itoa(i))); err != nil {
+				t.Error(err)
+			}
+		}
+		time.Sleep(time.Second) // a message that crosses the detach is lost anyway
+		return amqpjms.Accepted, nil
+	})
+	require.ErrorIs(t, err, context.Canceled)
+	require.NoError(t, open.Leave(patiently(t)))
+	require.ElementsMatch(t, want, append(handled, c.textsIn(t, q.destination.Name)...))
+}
