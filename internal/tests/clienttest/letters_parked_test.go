@@ -48,6 +48,7 @@ func TestForwardKeepsTheOriginOfALetterOnArtemis(t *testing.T) {
 			withRigs(t, map[string]row{
 				"from DLQ":                    {from: "DLQ", m: movedFrom("orders", "orders"), origin: "orders"},
 				"of another address":          {from: "DLQ", m: movedFrom("shop", "orders"), origin: "shop::orders"},
+				"from ExpiryQueue":            {from: "ExpiryQueue", m: movedFrom("shop", "orders"), origin: "shop::orders"},
 				"from another queue":          {from: "letters", m: movedFrom("orders", "orders"), origin: "orders"},
 				"from a core sender":          {from: "DLQ", m: coreLetter(nil), origin: "orders"},
 				"a core request":              {from: "DLQ", m: coreLetter(new("replies")), origin: "orders", caution: "core client's request"},
