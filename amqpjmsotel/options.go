@@ -22,7 +22,9 @@ type Options struct {
 	// trace on until you call otel.SetTextMapPropagator.
 	Propagator propagation.TextMapPropagator
 
-	// Attributes are added to every span and metric. Use them to tell several Clients of one broker apart.
+	// Attributes are added to every span and metric. The metrics of [RecordStatus] already name the broker, so that a
+	// bridge's healthy side does not hide the other. If a process has several Clients of the same broker, give each its own
+	// Attributes to tell them apart.
 	Attributes []attribute.KeyValue
 
 	// Template returns the name that metrics and span names use for a destination, or "" to omit the destination. Each name
@@ -31,7 +33,8 @@ type Options struct {
 	// subscription too, whose name may also be made up. Template can be called concurrently.
 	//
 	// A temporary destination is always omitted. So is the destination of a reply, and of any other send to a Destination
-	// that has an Address, because each requester can choose another name.
+	// that has an Address, because each requester can choose another name. So answer requests with Reply, because a Send to
+	// View.ReplyTo can make a series for each requester's queue.
 	Template func(amqpjms.Destination) string
 }
 
