@@ -670,7 +670,7 @@ func TestGroupsCompareContradicts(t *testing.T) {
 	}
 }
 
-// These tests prove statements in docs/groups.md.
+// These tests prove statements in docs/groups.md and docs/plugins.md.
 
 func TestLateDispositionAppliesToNextDelivery(t *testing.T) {
 	g := NewShared(GroupOptions[int]{})
