@@ -23,6 +23,9 @@ import (
 // start, such as "first" or a time, only while no message has arrived, or the consumer rewinds to it. If you delete and
 // redeclare a stream, restart its consumers without their stored offsets.
 //
+// Without a starting offset, a consumer can miss messages if it reconnects before it has received any. That happens only
+// before RabbitMQ 4.1, or with PreSettled.
+//
 // With one handler and no Key, later events wait while one is being retried. To read past a failing event, return the zero
 // key from Key.
 func ExampleClient_Consume_stream() {
