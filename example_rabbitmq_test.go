@@ -21,7 +21,7 @@ import (
 //
 // The offset filter overrides the position that the Client keeps, and Link runs at every reconnect. So set a fixed
 // start, such as "first" or a time, only while no message has arrived, or the consumer rewinds to it. If you delete and
-// redeclare a stream, restart its consumers without their stored offsets.
+// redeclare a stream, restart its consumers without their stored offsets, or they skip messages.
 //
 // Without a starting offset, a consumer can miss messages if it reconnects before it has received any. That happens only
 // before RabbitMQ 4.1, or with PreSettled.
