@@ -43,7 +43,7 @@ func buildDatabaseExamples(t *testing.T, driver sqlDriver) databaseExamples {
 	for _, example := range doc.Examples(file) {
 		var shown strings.Builder
 		require.NoError(t, format.Node(&shown, files, example.Play))
-		source := strings.NewReplacer(`"events"`, `os.Getenv("QUEUE")`, `"sales"`, `os.Getenv("QUEUE")`, `"dead.sales"`, `os.Getenv("DEAD")`).Replace(shown.String())
+		source := strings.NewReplacer(`"events"`, `os.Getenv("QUEUE")`, `"receipts"`, `os.Getenv("QUEUE")`, `"dead.receipts"`, `os.Getenv("DEAD")`).Replace(shown.String())
 		source = replacedIn(t, source, map[string]string{
 			`"database/sql"`:            `"database/sql"; _ "` + driver.path + `"`,
 			`"postgres", "dbname=shop"`: `"` + driver.name + `", os.Getenv("DATABASE")`,

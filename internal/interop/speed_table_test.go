@@ -33,7 +33,7 @@ func stopwatch(b *testing.B, messages int) func() cost {
 	return func() cost { return cost{messages, time.Since(start), cpu() - before} }
 }
 
-// A speedTable is a table of docs/performance.md.
+// A speedTable is a table of docs/performance.md or internal/bench/README.md.
 type speedTable struct {
 	paired.Settings
 	head  []string

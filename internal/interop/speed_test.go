@@ -27,7 +27,7 @@ type traffic struct {
 // A lap is one side's way to send or consume some traffic.
 type lap func(*testing.B, traffic) cost
 
-// BenchmarkClient prints the tables of docs/performance.md that compare the Client with plain go-amqp
+// BenchmarkClient prints the tables of docs/performance.md and internal/bench/README.md that compare the Client with plain go-amqp
 // and Qpid JMS on an in-memory Artemis. Run it with make bench-client.
 func BenchmarkClient(b *testing.B) {
 	if target := os.Getenv(proxyTarget); target != "" {
