@@ -130,14 +130,20 @@ func TestOwnConnectionWithoutAPeer(t *testing.T) {
 // The deadlines end at each step of Open, and so also while its attach is unanswered.
 func TestCanceledOpenSparesOtherLinksOnArtemis(t *testing.T) {
 	t.Parallel()
-	s := installedArtemis().site(t)
+	overEachLine(t, installedArtemis(), cancelOpens)
+}
+
+func cancelOpens(t *testing.T, s, own *site, latency time.Duration) {
 	waiting, other := s.plainQueue(t, "waiting"), s.plainQueue(t, "other")
-	sender, receiver := s.plainSender(t, other.address), s.plainReceiver(t, other.source)
+	sender, receiver := own.plainSender(t, other.address), own.plainReceiver(t, other.source)
 	from := amqpjms.Consumer{Peer: s.broker.peer, Destination: amqpjms.Queue.Named(waiting.address)}
-	canceled := 0
-	for i := range 600 {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Duration(i%60)*50*time.Microsecond)
-		if open, err := from.Open(ctx, s.conn, 1, 1); err == nil {
+	canceled, calls, step := 0, 600, 50*time.Microsecond
+	if latency > 0 {
+		calls, step = 60, latency/12 // Open takes two round trips
+	}
+	for i := range calls {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Duration(i%60)*step)
+		if open, err := from.Open(ctx, own.conn, 1, 1); err == nil {
 			require.NoError(t, open.Leave(patiently(t)))
 		} else {
 			require.ErrorIs(t, err, context.DeadlineExceeded)
@@ -145,10 +151,11 @@ func TestCanceledOpenSparesOtherLinksOnArtemis(t *testing.T) {
 		}
 		cancel()
 		if i%10 == 0 {
-			s.requireAlive(t, sender, receiver)
+			own.requireAlive(t, sender, receiver)
 		}
 	}
 	require.NotZero(t, canceled)
+	own.requireAlive(t, sender, receiver)
 	require.NoError(t, s.plainSender(t, waiting.address).Send(patiently(t), &amqp.Message{Value: "kept"}, nil))
 	require.Equal(t, []string{"kept"}, s.service(t).textsIn(t, waiting.address), "a canceled Open must leave no link that takes messages")
 }

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
@@ -101,6 +102,20 @@ func onAllAtOnce(t *testing.T, test func(t *testing.T, s *site), brokers ...brok
 		running.Go(func() { t.Run(b.name, func(t *testing.T) { test(t, b.site(t)) }) })
 	}
 	running.Wait()
+}
+
+// overEachLine runs a test on loopback, and with a delay of 40 ms each way. own is a connection over that line.
+func overEachLine(t *testing.T, b broker, test func(t *testing.T, s *site, own *site, latency time.Duration)) {
+	for _, latency := range []time.Duration{0, 40 * time.Millisecond} {
+		t.Run(latency.String(), func(t *testing.T) {
+			s := b.site(t)
+			hostPort := s.hostPort
+			if latency > 0 {
+				hostPort = startSlowProxy(t, hostPort, latency, withoutTaps).hostPort
+			}
+			test(t, s, &site{client: b.connect(t, hostPort)}, latency)
+		})
+	}
 }
 
 // onQueues is like on, for a queue of each installed broker and a quorum queue.

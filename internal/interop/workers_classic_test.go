@@ -59,11 +59,14 @@ func TestStoppingWorkersReleaseNothingOnClassic(t *testing.T) {
 // Messages keep arriving while the last handler finishes. Each must be handled, or still be in the queue.
 func TestStoppingPreSettledWorkersLoseNothingOnClassic(t *testing.T) {
 	t.Parallel()
+	overEachLine(t, installedActiveMQ(), stopPreSettledWorkers)
+}
+
+func stopPreSettledWorkers(t *testing.T, s, own *site, _ time.Duration) {
 	const count = 40
-	s := installedActiveMQ().site(t)
 	c, q := s.service(t), s.node(t, "queue")
 	from := amqpjms.Consumer{Peer: s.broker.peer, Destination: q.destination, PreSettled: true}
-	open, err := from.Open(patiently(t), s.conn, 1, -1)
+	open, err := from.Open(patiently(t), own.conn, 1, -1)
 	require.NoError(t, err)
 	ctx, stop := context.WithCancel(patiently(t))
 	defer stop()
@@ -84,7 +87,7 @@ func TestStoppingPreSettledWorkersLoseNothingOnClassic(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		time.Sleep(time.Second) // a message that crosses the detach is lost anyway
+		time.Sleep(3 * time.Second) // a message that crosses the detach is lost anyway
 		return amqpjms.Accepted, nil
 	})
 	require.ErrorIs(t, err, context.Canceled)
