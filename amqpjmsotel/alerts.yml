@@ -1,0 +1,55 @@
+# Prometheus's alerts for services that call Observe and RecordStatus. They need a scrape at least once a minute.
+# They name no job, so they do not notice a service that has no target left. Nor do they see a backlog, or the
+# dead letters that a broker makes. docs/operations.md, under "Metrics and alerts", says what to add for those.
+groups:
+  - name: amqpjms
+    rules:
+      # Each new process starts healthy, and may die before its first scrape. So restarts and failed scrapes
+      # count for each target of a job that has had a Client in the last day.
+      - alert: ServiceDown
+        expr: |
+          (up == 0 or changes(process_start_time_seconds[15m]) > 3)
+            and on (job) last_over_time(amqpjms_client_expected[1d])
+          or up and on (job, instance) (amqpjms_client_expected == 1 unless on (job, instance) amqpjms_client_healthy)
+        for: 3m
+        annotations:
+          summary: >-
+            {{ $labels.job }} is down, keeps restarting, or has no open Client for which it has called RecordStatus. Read its log.
+            If a release makes it crash, roll back at once, because the broker can turn good messages into dead letters.
+
+      - alert: ServiceUnhealthy
+        expr: amqpjms_client_healthy == 0
+        for: 3m
+        annotations:
+          summary: >-
+            {{ $labels.job }} cannot reach its broker or a queue, or its handlers hang or keep failing.
+            Its log and Status.Err say which. It recovers by itself once the cause is gone, unless a handler hangs or its login was refused.
+
+      - alert: MessageIsStuck
+        expr: increase(amqpjms_consumer_stuck_total[2m]) > 0 unless on (job, instance) amqpjms_client_healthy == 0
+        for: 3m
+        annotations:
+          summary: >-
+            A message keeps failing in {{ $labels.job }}, and its group waits behind it. The log has its id and the error.
+            Fix the cause, or let the handler give up on it with Permanent or Attempts.
+
+      # increase misses the letters that a process makes before its first scrape, so the rest compares with the last known count.
+      - alert: NewDeadLetters
+        expr: |
+          increase(amqpjms_consumer_given_up_total[10m]) > 0
+          or last_over_time(amqpjms_consumer_given_up_total[10m]) > 0
+            unless last_over_time(amqpjms_consumer_given_up_total[10m])
+              == last_over_time(amqpjms_consumer_given_up_total[1d] offset 10m)
+        annotations:
+          summary: >-
+            {{ $labels.job }} has given up on messages. Read their reasons with "jmswire dead list", fix the cause, and replay them.
+
+      # Classic takes a message for a full queue and withholds the outcome, so there such a send counts only as unknown.
+      - alert: SendsFailOrWait
+        expr: |
+          increase(amqpjms_client_not_sent_total[2m]) + increase(amqpjms_client_outcome_unknown_total[2m]) > 0
+          or amqpjms_client_blocked_seconds > 60
+        for: 5m
+        annotations:
+          summary: >-
+            The sends of {{ $labels.job }} keep failing or waiting. Check the broker for a queue that is full, missing or forbidden.

@@ -1,0 +1,8 @@
+groups:
+  - name: billing
+    rules:
+      - alert: ServiceHasNoTarget
+        expr: absent(up{job="billing"} == 1)
+        for: 3m
+        annotations:
+          summary: No replica of billing is up. Check its deployment and its log.
