@@ -3,71 +3,210 @@ package amqpjmsotel_test
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/amqpjmsotel"
 	"github.com/amqpjms/amqpjms/amqpjmstest"
 	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
 	metricnoop "go.opentelemetry.io/otel/metric/noop"
 	"go.opentelemetry.io/otel/propagation"
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
+	semconv "go.opentelemetry.io/otel/semconv/v1.45.0"
+	"go.opentelemetry.io/otel/trace"
 	tracenoop "go.opentelemetry.io/otel/trace/noop"
 )
 
-// BenchmarkModule measures a Client with each kind of provider, for a message of 256 B. The broker is in this process, so its
-// time is in every column. The SDK samples every span, and its batch processor has an exporter that drops them.
+// BenchmarkModule measures a Client with each kind of provider, and go-amqp with the same span and measurements. The broker is
+// in this process, so its time is in every column. The SDK samples every span, and its exporter drops them.
 func BenchmarkModule(b *testing.B) {
-	const backlog = 5000
-	m := &amqpjms.Message{Body: amqpjms.BytesBody(make([]byte, 256))}
 	withEachProvider(b, "Send", func(b *testing.B, client *amqpjms.Client) {
 		to := amqpjms.Producer{Destination: amqpjms.Topic.Named("unheard")} // so that the broker keeps nothing
 		for b.Loop() {
-			if _, err := client.Send(b.Context(), to, m); err != nil {
+			if _, err := client.Send(b.Context(), to, springMessage()); err != nil {
 				b.Fatal(err)
 			}
 		}
 	})
+	b.Run("Send/lib=go-amqp-SDK", sendWithGoAMQP)
 	withEachProvider(b, "Consume", func(b *testing.B, client *amqpjms.Client) {
-		traced := *m
-		traced.Properties = []amqpjms.Entry{{Name: "traceparent", Value: traceparent}}
-		accept := func(context.Context, amqpjms.View) error { return nil }
-		for left := b.N; left > 0; left -= backlog {
-			n := min(left, backlog)
-			b.StopTimer()
-			_, err := client.SendAll(b.Context(), to("orders"), slices.Repeat([]*amqpjms.Message{&traced}, n))
-			require.NoError(b, err)
-			b.StartTimer()
-			require.NoError(b, client.Consume(b.Context(), from("orders"), &amqpjms.ConsumeOptions{Limit: n}, accept))
-		}
+		inBacklogs(b, client, func(n int) {
+			require.NoError(b, client.Consume(b.Context(), from("orders"), &amqpjms.ConsumeOptions{Limit: n}, func(context.Context, amqpjms.View) error {
+				return nil
+			}))
+		})
 	})
+	b.Run("Consume/lib=go-amqp-SDK", consumeWithGoAMQP)
+}
+
+// springMessage returns Spring's message of internal/bench, without its trace.
+func springMessage() *amqpjms.Message {
+	m := amqpjms.NewText(springText())
+	m.Properties = []amqpjms.Entry{
+		{Name: "_type", Value: "com.example.shop.OrderCreated"}, {Name: "tenant", Value: "north"},
+		{Name: "orderId", Value: int64(20_261_230_001)}, {Name: "schemaVersion", Value: int32(3)}, {Name: "express", Value: true},
+	}
+	return m
+}
+
+func springText() string {
+	return strings.Repeat(`{"sku":"A-000123","quantity":3,"cents":199},`, 5)[:200]
+}
+
+// inBacklogs measures consume, for b.N traced messages in all.
+func inBacklogs(b *testing.B, client *amqpjms.Client, consume func(n int)) {
+	const backlog = 5000
+	traced := springMessage()
+	traced.Properties = append(traced.Properties, amqpjms.Entry{Name: "traceparent", Value: traceparent})
+	for left := b.N; left > 0; left -= backlog {
+		n := min(left, backlog)
+		b.StopTimer()
+		_, err := client.SendAll(b.Context(), to("orders"), slices.Repeat([]*amqpjms.Message{traced}, n))
+		require.NoError(b, err)
+		b.StartTimer()
+		consume(n)
+	}
 }
 
 func withEachProvider(b *testing.B, op string, loop func(*testing.B, *amqpjms.Client)) {
 	for _, providers := range []string{"no-hook", "no-op", "SDK"} {
 		b.Run(op+"/lib="+providers, func(b *testing.B) {
-			broker := amqpjmstest.NewBroker()
-			b.Cleanup(broker.Close)
-			options := broker.Options()
-			o := &amqpjmsotel.Options{Propagator: propagation.NewCompositeTextMapPropagator(propagation.TraceContext{}, propagation.Baggage{})}
-			switch providers {
-			case "no-op":
+			options, o := startBroker(b), withSDK(b)
+			if providers == "no-op" {
 				o.TracerProvider, o.MeterProvider = tracenoop.NewTracerProvider(), metricnoop.NewMeterProvider()
-				options.Observe = amqpjmsotel.Observe(o)
-			case "SDK":
-				tracers := sdktrace.NewTracerProvider(sdktrace.WithBatcher(tracetest.NewNoopExporter()))
-				b.Cleanup(func() { require.NoError(b, tracers.Shutdown(context.Background())) })
-				o.TracerProvider, o.MeterProvider = tracers, sdkmetric.NewMeterProvider(sdkmetric.WithReader(sdkmetric.NewManualReader()))
+			}
+			if providers != "no-hook" {
 				options.Observe = amqpjmsotel.Observe(o)
 			}
-			client, err := amqpjms.Dial(b.Context(), "amqp://test", options)
-			require.NoError(b, err)
-			b.Cleanup(func() { require.NoError(b, client.Close(context.Background())) })
-			b.ReportAllocs()
+			client := dial(b, options)
 			b.ResetTimer()
 			loop(b, client)
 		})
 	}
+}
+
+func startBroker(b *testing.B) *amqpjms.ClientOptions {
+	b.ReportAllocs()
+	broker := amqpjmstest.NewBroker()
+	b.Cleanup(broker.Close)
+	return broker.Options()
+}
+
+func dial(b *testing.B, options *amqpjms.ClientOptions) *amqpjms.Client {
+	client, err := amqpjms.Dial(b.Context(), "amqp://test", options)
+	require.NoError(b, err)
+	b.Cleanup(func() { require.NoError(b, client.Close(context.Background())) })
+	return client
+}
+
+func withSDK(b *testing.B) *amqpjmsotel.Options {
+	tracers := sdktrace.NewTracerProvider(sdktrace.WithBatcher(tracetest.NewNoopExporter()))
+	b.Cleanup(func() { require.NoError(b, tracers.Shutdown(context.Background())) })
+	return &amqpjmsotel.Options{
+		TracerProvider: tracers, MeterProvider: sdkmetric.NewMeterProvider(sdkmetric.WithReader(sdkmetric.NewManualReader())),
+		Propagator: propagation.NewCompositeTextMapPropagator(propagation.TraceContext{}, propagation.Baggage{}),
+	}
+}
+
+// A plainProgram is a session of go-amqp, with the instruments of one operation. It builds their attributes only once.
+type plainProgram struct {
+	*amqp.Session
+	propagation.TextMapPropagator
+	tracer     trace.Tracer
+	duration   metric.Float64Histogram
+	messages   metric.Int64Counter
+	attributes []attribute.KeyValue
+	set        metric.MeasurementOption
+}
+
+func newPlainProgram(b *testing.B, broker *amqpjms.ClientOptions, operation, destination string) *plainProgram {
+	socket, err := broker.DialContext(b.Context(), "tcp", "test")
+	require.NoError(b, err)
+	conn, err := amqp.NewConn(b.Context(), socket, &amqp.ConnOptions{SASLType: amqp.SASLTypeAnonymous()})
+	require.NoError(b, err)
+	b.Cleanup(func() { require.NoError(b, conn.Close()) })
+	o := withSDK(b)
+	p := &plainProgram{TextMapPropagator: o.Propagator, tracer: o.TracerProvider.Tracer("plain"), attributes: []attribute.KeyValue{
+		semconv.MessagingSystemNameJMS, attribute.String("messaging.system", "jms"), semconv.MessagingDestinationName(destination),
+		semconv.MessagingOperationName(operation), semconv.MessagingOperationTypeKey.String(operation),
+	}}
+	p.set = metric.WithAttributes(p.attributes...)
+	p.Session, err = conn.NewSession(b.Context(), nil)
+	require.NoError(b, err)
+	p.duration, err = o.MeterProvider.Meter("plain").Float64Histogram("duration")
+	require.NoError(b, err)
+	p.messages, err = o.MeterProvider.Meter("plain").Int64Counter("messages")
+	require.NoError(b, err)
+	return p
+}
+
+func (p *plainProgram) end(ctx context.Context, span trace.Span, began time.Time) {
+	span.End()
+	p.duration.Record(ctx, time.Since(began).Seconds(), p.set)
+	p.messages.Add(ctx, 1, p.set)
+}
+
+type plainCarrier struct{ *amqp.Message }
+
+func (c plainCarrier) Set(key, value string) { c.ApplicationProperties[key] = value }
+func (c plainCarrier) Keys() []string        { return nil } // neither propagator calls it
+func (c plainCarrier) Get(key string) string {
+	text, _ := c.ApplicationProperties[key].(string)
+	return text
+}
+
+func sendWithGoAMQP(b *testing.B) {
+	p, address := newPlainProgram(b, startBroker(b), "send", "unheard"), "unheard"
+	sender, err := p.NewSender(b.Context(), address, &amqp.SenderOptions{TargetCapabilities: []string{"topic"}})
+	require.NoError(b, err)
+	for b.Loop() {
+		began := time.Now()
+		ctx, span := p.tracer.Start(b.Context(), "send unheard", trace.WithSpanKind(trace.SpanKindProducer), trace.WithAttributes(p.attributes...))
+		m := &amqp.Message{
+			Header:      &amqp.MessageHeader{Durable: true, Priority: 4},
+			Annotations: amqp.Annotations{amqpjms.AnnotationDestination: int8(1), amqpjms.AnnotationMessageKind: int8(5)},
+			Properties:  &amqp.MessageProperties{MessageID: amqpjms.NewID().Value(), To: &address, CreationTime: &began},
+			ApplicationProperties: map[string]any{
+				"_type": "com.example.shop.OrderCreated", "tenant": "north", "orderId": int64(20_261_230_001), "schemaVersion": int32(3), "express": true,
+			},
+			Value: springText(),
+		}
+		p.Inject(ctx, plainCarrier{m})
+		if err := sender.Send(ctx, m, nil); err != nil {
+			b.Fatal(err)
+		}
+		p.end(ctx, span, began)
+	}
+}
+
+func consumeWithGoAMQP(b *testing.B) {
+	broker := startBroker(b)
+	p, client := newPlainProgram(b, broker, "process", "orders"), dial(b, broker)
+	b.ResetTimer()
+	inBacklogs(b, client, func(n int) {
+		receiver, err := p.NewReceiver(b.Context(), "orders", &amqp.ReceiverOptions{Credit: 256, SourceCapabilities: []string{"queue"}})
+		require.NoError(b, err)
+		for range n {
+			m, err := receiver.Receive(b.Context(), nil)
+			if err != nil {
+				b.Fatal(err)
+			}
+			began, ctx := time.Now(), p.Extract(b.Context(), plainCarrier{m})
+			ctx, span := p.tracer.Start(ctx, "process orders", trace.WithSpanKind(trace.SpanKindConsumer),
+				trace.WithLinks(trace.LinkFromContext(ctx)), trace.WithAttributes(p.attributes...))
+			span.SetAttributes(attribute.Int("amqpjms.attempt", 1), semconv.MessagingMessageID(m.Properties.MessageID.(string)))
+			p.end(ctx, span, began)
+			if err := receiver.AcceptMessage(ctx, m); err != nil {
+				b.Fatal(err)
+			}
+		}
+		require.NoError(b, receiver.Close(b.Context()))
+	})
 }
