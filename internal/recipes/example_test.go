@@ -29,8 +29,8 @@ func Example_workingProgram() {
 	}
 
 	m = orExit(receiver.Receive(ctx, nil))
-	peer, _ := amqpjms.DetectPeer(conn.Properties()) // the kind of broker; once per connection
-	body, err := amqpjms.ReadBody(peer, m)           // instead of m.GetData()
+	peer, _ := amqpjms.DetectPeer(conn.Properties()) // once; an unknown broker works too
+	body, err := amqpjms.ReadBody(peer, m)           // a []byte, whether Java sent text or bytes
 	if err != nil {
 		log.Fatal(err)
 	}
