@@ -56,9 +56,9 @@ const (
 	setAsideFailsJob         exception = "docs/troubleshooting.md: On Broker-J, a rejected message may have stayed in the queue"
 
 	// Rule 6.
-	lastCopyFails     exception = "docs/brokers.md: It can fail during a memory or disk alarm, on a slow or dropped connection, or without permission"
+	lastCopyFails     exception = "client_consume.go: It can fail during a memory or disk alarm, on a slow or dropped connection, or without permission"
 	lookUpIsRefused   exception = "client_safetycopy.go: refuse a look-up to a user who may not configure the source"
-	lastCopyIsUnheard exception = "docs/brokers.md: a process whose death the broker has not noticed yet"
+	lastCopyIsUnheard exception = "client_consume.go: a process whose death the broker has not noticed yet"
 	copyIsSentAgain   exception = "client_deadletter.go: It sends again if that copy has failed, or if the broker has answered a later message"
 )
 
