@@ -1,16 +1,18 @@
-# Prometheus's alerts for services that call Observe and RecordStatus. They need a scrape at least once a minute.
-# They name no job, so they do not notice a service that has no target left. Nor do they see a backlog, or the
-# dead letters that a broker makes. docs/operations.md, under "Metrics and alerts", says what to add for those.
+# Prometheus's alerts for services that call Observe and RecordStatus. They need a scrape at least once a minute, and
+# a value of the label job for each service. docs/operations.md, under "Metrics and alerts", says what they cannot see.
 groups:
   - name: amqpjms
     rules:
-      # Each new process starts healthy, and may die before its first scrape. So restarts and failed scrapes
-      # count for each target of a job that has had a Client in the last day.
+      # Each new process starts healthy, and may die before its first scrape. So restarts and failed scrapes count for
+      # each target of a job that has had a Client in the last day. Remove a target when its process is meant to end.
+      # "max by" gives every cause the same labels, so that a change of the cause does not restart the three minutes.
       - alert: ServiceDown
         expr: |
-          (up == 0 or changes(process_start_time_seconds[15m]) > 3)
-            and on (job) last_over_time(amqpjms_client_expected[1d])
-          or up and on (job, instance) (amqpjms_client_expected == 1 unless on (job, instance) amqpjms_client_healthy)
+          max by (job, instance) (
+            (up == 0 or changes(process_start_time_seconds[15m]) > 3)
+              and on (job) last_over_time(amqpjms_client_expected[1d]) == 1
+            or amqpjms_client_expected == 1 unless on (job, instance) amqpjms_client_healthy
+          )
         for: 3m
         annotations:
           summary: >-
@@ -25,6 +27,7 @@ groups:
             {{ $labels.job }} cannot reach its broker or a queue, or its handlers hang or keep failing.
             Its log and Status.Err say which. It recovers by itself once the cause is gone, unless a handler hangs or its login was refused.
 
+      # If a message's attempts are more than two minutes apart, widen the range to match your Backoff.
       - alert: MessageIsStuck
         expr: increase(amqpjms_consumer_stuck_total[2m]) > 0 unless on (job, instance) amqpjms_client_healthy == 0
         for: 3m
@@ -45,11 +48,15 @@ groups:
             {{ $labels.job }} has given up on messages. Read their reasons with "jmswire dead list", fix the cause, and replay them.
 
       # Classic takes a message for a full queue and withholds the outcome, so there such a send counts only as unknown.
+      # The second part is for a service that sends only every few minutes.
       - alert: SendsFailOrWait
         expr: |
           increase(amqpjms_client_not_sent_total[2m]) + increase(amqpjms_client_outcome_unknown_total[2m]) > 0
+          or increase(amqpjms_client_not_sent_total[5m]) > 0 and increase(amqpjms_client_not_sent_total[5m] offset 5m) > 0
+            unless increase(amqpjms_client_sent_total[5m]) > 0
           or amqpjms_client_blocked_seconds > 60
         for: 5m
         annotations:
           summary: >-
             The sends of {{ $labels.job }} keep failing or waiting. Check the broker for a queue that is full, missing or forbidden.
+            A send also fails if its context ends too early.

@@ -60,6 +60,18 @@ tests:
       - {series: 'amqpjms_client_expected{job="billing", instance="a"}', values: 1x60}
       - {series: 'amqpjms_client_healthy{job="billing", instance="a", server_port="5672"}', values: 1x9 stale}
     promql_expr_test: [{<<: *starts, exp_samples: [{labels: '{alertname="ServiceDown"}', value: 13}]}]
+  - name: Dial waits in a process that pushes its metrics, and so has no series up
+    interval: 1m
+    input_series:
+      - {series: 'amqpjms_client_expected{job="billing", instance="a"}', values: _x10 1x50}
+    promql_expr_test: [{<<: *starts, exp_samples: [{labels: '{alertname="ServiceDown"}', value: 13}]}]
+  - name: a process is down for two minutes, and then waits in Dial
+    interval: 1m
+    input_series:
+      - {series: 'up{job="billing", instance="a"}', values: 1x9 0 0 1x48}
+      - {series: 'amqpjms_client_expected{job="billing", instance="a", otel_scope_name="amqpjmsotel"}', values: 1x9 stale _ 1x48}
+      - {series: 'amqpjms_client_healthy{job="billing", instance="a", server_port="5672"}', values: 1x9 stale}
+    promql_expr_test: [{<<: *starts, exp_samples: [{labels: '{alertname="ServiceDown"}', value: 13}]}]
   - name: one customer's group is stuck, while others finish
     interval: 1m
     input_series:
@@ -119,6 +131,13 @@ tests:
       - {series: 'amqpjms_client_outcome_unknown_total{job="billing", instance="a", server_port="5672"}', values: 0x60}
       - {series: 'amqpjms_client_blocked_seconds{job="billing", instance="a", server_port="5672"}', values: 0x9 30+60x50}
     promql_expr_test: [{<<: *starts, exp_samples: [{labels: '{alertname="SendsFailOrWait"}', value: 16}]}]
+  - name: a send in every third minute, which always fails
+    interval: 1m
+    input_series:
+      - {series: 'amqpjms_client_sent_total{job="billing", instance="a", server_port="5672"}', values: 7x60}
+      - {series: 'amqpjms_client_not_sent_total{job="billing", instance="a", server_port="5672"}', values: 0x9 1x2 2x2 3x2 4x2 5x2 6x2 7x32}
+      - {series: 'amqpjms_client_outcome_unknown_total{job="billing", instance="a", server_port="5672"}', values: 0x60}
+    promql_expr_test: [{expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 22m, exp_samples: [{labels: '{alertname="SendsFailOrWait"}', value: 1}]}]
   - name: the output queue is missing for six minutes
     interval: 1m
     input_series:
@@ -169,6 +188,19 @@ tests:
       - {series: 'amqpjms_client_expected{job="billing", instance="a"}', values: 1x4 0x29 1x4 0x20}
       - {series: 'amqpjms_client_healthy{job="billing", instance="a", server_port="5672"}', values: 1x4 stale _x29 1x4 stale}
     promql_expr_test: [{<<: *starts, exp_samples: []}]
+  - name: a process that unregisters its Client, and later exits
+    interval: 1m
+    input_series:
+      - {series: 'up{job="billing", instance="a"}', values: 1x9 0x50}
+      - {series: 'amqpjms_client_expected{job="billing", instance="a"}', values: 1x4 0x4 stale}
+      - {series: 'amqpjms_client_healthy{job="billing", instance="a", server_port="5672"}', values: 1x4 stale}
+    promql_expr_test: [{<<: *starts, exp_samples: []}]
+  - name: a process that pushes its metrics closes its Client, and exits
+    interval: 1m
+    input_series:
+      - {series: 'amqpjms_client_expected{job="billing", instance="a"}', values: 1x10}
+      - {series: 'amqpjms_client_healthy{job="billing", instance="a", server_port="5672"}', values: 1x9}
+    promql_expr_test: [{<<: *starts, exp_samples: []}]
   - name: a job with a target that has no Client, and another job that is down
     interval: 1m
     input_series:
@@ -191,6 +223,13 @@ tests:
     input_series:
       - {series: 'amqpjms_client_not_sent_total{job="billing", instance="a", server_port="5672"}', values: 0x60}
       - {series: 'amqpjms_client_outcome_unknown_total{job="billing", instance="a", server_port="5672"}', values: 0x3 5x3 10x3 15x3 20x3 25x40}
+    promql_expr_test: [{<<: *starts, exp_samples: []}]
+  - name: one send in every third minute fails, among many that succeed
+    interval: 1m
+    input_series:
+      - {series: 'amqpjms_client_sent_total{job="billing", instance="a", server_port="5672"}', values: 0+600x60}
+      - {series: 'amqpjms_client_not_sent_total{job="billing", instance="a", server_port="5672"}', values: 0x9 1x2 2x2 3x2 4x2 5x2 6x2 7x32}
+      - {series: 'amqpjms_client_outcome_unknown_total{job="billing", instance="a", server_port="5672"}', values: 0x60}
     promql_expr_test: [{<<: *starts, exp_samples: []}]
   - name: a slow but healthy handler
     interval: 1m

@@ -22,9 +22,9 @@ type Options struct {
 	// trace on until you call otel.SetTextMapPropagator.
 	Propagator propagation.TextMapPropagator
 
-	// Attributes are added to every span and metric. The metrics of [RecordStatus] already name the broker, so that a
-	// bridge's healthy side does not hide the other. If a process has several Clients of the same broker, give each its own
-	// Attributes to tell them apart.
+	// Attributes are added to every span and metric, except amqpjms.client.expected, which describes the whole process. The
+	// metrics of [RecordStatus] already name the broker, so that a bridge's healthy side does not hide the other. If a process
+	// has several Clients of the same broker, give each its own Attributes to tell them apart.
 	Attributes []attribute.KeyValue
 
 	// Template returns the name that metrics and span names use for a destination, or "" to omit the destination. Each name
