@@ -47,11 +47,12 @@ tests:
       - {series: 'amqpjms_client_expected{job="billing", instance="a"}', values: 1x12 stale}
       - {series: 'amqpjms_client_healthy{job="billing", instance="a", server_port="5672"}', values: 1x12 stale}
     promql_expr_test: [{<<: *starts, exp_samples: [{labels: '{alertname="ServiceDown"}', value: 16}]}]
-  - name: Dial waits for a broker that is down, or has a wrong URL
+  - name: a new replica waits in Dial, beside a healthy one
     interval: 1m
     input_series:
       - {series: 'up{job="billing", instance="a"}', values: _x10 1x50}
       - {series: 'amqpjms_client_expected{job="billing", instance="a"}', values: _x10 1x50}
+      - {series: 'amqpjms_client_healthy{job="billing", instance="old", server_port="5672"}', values: 1x60}
     promql_expr_test: [{<<: *starts, exp_samples: [{labels: '{alertname="ServiceDown"}', value: 13}]}]
   - name: the only Client is closed by mistake
     interval: 1m
