@@ -25,6 +25,7 @@ func TestReadmeProgramOnRabbitMQ(t *testing.T) {
 		`"log"`:                           `"log"; "os"`,
 		`"orders"`:                        "os.Args[1]",
 		`"dead.orders"`:                   `"dead." + os.Args[1]`,
+		`"invoices"`:                      `"invoices." + os.Args[1]`,
 		"Limit: 1":                        "UntilEmpty: true",
 	})
 	const ownOrder = "3 apples" // which the program sends itself
@@ -37,6 +38,7 @@ func TestReadmeProgramOnRabbitMQ(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			orders := s.queue(t, s.name+name).destination
 			s.queue(t, "dead."+s.name+name)
+			s.queue(t, "invoices."+s.name+name)
 			var want []string
 			for i := range 20 {
 				want = append(want, fmt.Sprintf(`{"order":%d}`, i))
@@ -54,6 +56,7 @@ func TestReadmeProgramOnRabbitMQ(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			queue, order := s.name+name, map[string]any{"article": "apples"}
 			s.transmit(t, s.queue(t, queue).destination, &amqp.Message{Value: order})
+			s.queue(t, "invoices."+queue)
 			if missing {
 				first := startPeer(t, "the README's program", exec.Command(program, queue))
 				first.waitFor(t, "cannot move a message to the dead-letter queue", patience)

@@ -31,8 +31,8 @@ func Example_workingProgram() {
 	}
 
 	m = orExit(receiver.Receive(ctx, nil))
-	peer, _ := amqpjms.DetectPeer(conn.Properties()) // once; ReadBody also takes an unknown broker
-	body, err := amqpjms.ReadBody(peer, m)           // a []byte, whether Java sent text or bytes
+	peer, _ := amqpjms.DetectPeer(conn.Properties()) // once; _ is false for an unknown broker
+	body, err := amqpjms.ReadBody(peer, m)           // instead of m.GetData()
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func Example_newProgram() {
 	}
 
 	from := amqpjms.Consumer{Peer: peer, Destination: amqpjms.Queue.Named("orders")}
-	open, err := from.Open(ctx, conn, 1, 10) // consumer number 1, with a prefetch of 10
+	open, err := from.Open(ctx, conn, 1, 10) // this connection's first consumer; prefetch 10
 	if err != nil {
 		log.Fatal(err)
 	}
