@@ -31,7 +31,7 @@ func Example_workingProgram() {
 	}
 
 	m = orExit(receiver.Receive(ctx, nil))
-	peer, _ := amqpjms.DetectPeer(conn.Properties()) // once; _ is false for an unknown broker
+	peer, _ := amqpjms.DetectPeer(conn.Properties()) // once per connection
 	body, err := amqpjms.ReadBody(peer, m)           // instead of m.GetData()
 	if err != nil {
 		log.Fatal(err)
