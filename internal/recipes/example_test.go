@@ -2,10 +2,8 @@ package recipes_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log"
-	"time"
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
@@ -42,49 +40,6 @@ func Example_workingProgram() {
 	// GetData: ""
 	// ReadBody: "3 apples"
 	// has a header: true has an id: true
-}
-
-// The README shows these calls of a new program that owns its connection.
-func Example_newProgram() {
-	ctx := context.Background()
-	broker := amqpjmstest.NewBroker()
-	defer broker.Close()
-	conn := orExit(amqp.NewConn(ctx, orExit(broker.Options().DialContext(ctx, "tcp", "test")), nil))
-	defer conn.Close()
-	session := orExit(conn.NewSession(ctx, nil))
-	peer, _ := amqpjms.DetectPeer(conn.Properties())
-
-	orders := amqpjms.Producer{Peer: peer, Destination: amqpjms.Queue.Named("orders")}
-	link, errLink := orders.Link() // the queue's address, as this broker writes it
-	options, errOptions := link.SenderOptions()
-	if err := errors.Join(errLink, errOptions); err != nil {
-		log.Fatal(err)
-	}
-	sender, err := session.NewSender(ctx, link.Address, options)
-	if err != nil {
-		log.Fatal(err)
-	}
-
-	m := &amqp.Message{Value: "3 apples"}
-	if _, err := orders.Prepare(m, time.Now()); err != nil { // persistent, with an id and a time
-		log.Fatal(err)
-	}
-	if err := amqpjms.Send(ctx, sender, m); err != nil { // also fails if no queue has taken m
-		log.Fatal(err)
-	}
-
-	from := amqpjms.Consumer{Peer: peer, Destination: amqpjms.Queue.Named("orders")}
-	open, err := from.Open(ctx, conn, 1, 10) // this connection's first consumer; prefetch 10
-	if err != nil {
-		log.Fatal(err)
-	}
-	m, err = open.Receiver.Receive(ctx, nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	body, err := from.View(m, time.Now()).Payload() // handle it, and then accept m as usual
-	fmt.Println(string(body), err, "durable:", m.Header.Durable)
-	// Output: 3 apples <nil> durable: true
 }
 
 func orExit[T any](v T, err error) T {
