@@ -26,7 +26,7 @@ func TestReadmeProgramOnRabbitMQ(t *testing.T) {
 		`"orders"`:                        "os.Args[1]",
 		`"dead.orders"`:                   `"dead." + os.Args[1]`,
 		`"invoices"`:                      `"invoices." + os.Args[1]`,
-		"Limit: 1":                        "UntilEmpty: true",
+		"Limit:      1":                   "UntilEmpty: true",
 	})
 	const ownOrder = "3 apples" // which the program sends itself
 

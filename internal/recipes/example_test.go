@@ -29,8 +29,10 @@ func Example_workingProgram() {
 	}
 
 	m = orExit(receiver.Receive(ctx, nil))
-	peer, _ := amqpjms.DetectPeer(conn.Properties()) // once per connection
-	body, err := amqpjms.ReadBody(peer, m)           // instead of m.GetData()
+	// Once per connection. The second result says whether the broker is a known one,
+	// which ReadBody does not need.
+	peer, _ := amqpjms.DetectPeer(conn.Properties())
+	body, err := amqpjms.ReadBody(peer, m) // instead of m.GetData()
 	if err != nil {
 		log.Fatal(err)
 	}
