@@ -4,14 +4,16 @@ groups:
   - name: amqpjms
     rules:
       # Each new process starts healthy, and may die before its first scrape. So restarts and failed scrapes count for
-      # each target of a job that has had a Client in the last day. Remove a target when its process is meant to end.
-      # "max by" gives every cause the same labels, so that a change of the cause does not restart the three minutes.
+      # each target of a job that has had a Client in the last day, and has not unregistered it. Remove a target when
+      # its process is meant to end. A pushed sample stays visible after its process has ended, so only a recent one counts.
+      # "max without" gives every cause the same labels, so that a change of the cause does not restart the three minutes.
       - alert: ServiceDown
         expr: |
-          max by (job, instance) (
+          max without (otel_scope_name, otel_scope_version, otel_scope_schema_url) (
             (up == 0 or changes(process_start_time_seconds[15m]) > 3)
               and on (job) last_over_time(amqpjms_client_expected[1d]) == 1
-            or amqpjms_client_expected == 1 unless on (job, instance) amqpjms_client_healthy
+            or (amqpjms_client_expected == 1 and last_over_time(amqpjms_client_expected[2m]))
+              unless on (job, instance) amqpjms_client_healthy
           )
         for: 3m
         annotations:
@@ -27,7 +29,7 @@ groups:
             {{ $labels.job }} cannot reach its broker or a queue, or its handlers hang or keep failing.
             Its log and Status.Err say which. It recovers by itself once the cause is gone, unless a handler hangs or its login was refused.
 
-      # If a message's attempts are more than two minutes apart, widen the range to match your Backoff.
+      # If a message's attempts are more than a minute apart, widen the range to match your Backoff.
       - alert: MessageIsStuck
         expr: increase(amqpjms_consumer_stuck_total[2m]) > 0 unless on (job, instance) amqpjms_client_healthy == 0
         for: 3m
@@ -48,11 +50,12 @@ groups:
             {{ $labels.job }} has given up on messages. Read their reasons with "jmswire dead list", fix the cause, and replay them.
 
       # Classic takes a message for a full queue and withholds the outcome, so there such a send counts only as unknown.
-      # The second part is for a service that sends only every few minutes.
+      # The second part is for a service that sends rarely, but at least every four minutes.
       - alert: SendsFailOrWait
         expr: |
           increase(amqpjms_client_not_sent_total[2m]) + increase(amqpjms_client_outcome_unknown_total[2m]) > 0
-          or increase(amqpjms_client_not_sent_total[5m]) > 0 and increase(amqpjms_client_not_sent_total[5m] offset 5m) > 0
+          or increase(amqpjms_client_not_sent_total[5m]) + increase(amqpjms_client_outcome_unknown_total[5m]) > 0
+            and increase(amqpjms_client_not_sent_total[5m] offset 5m) + increase(amqpjms_client_outcome_unknown_total[5m] offset 5m) > 0
             unless increase(amqpjms_client_sent_total[5m]) > 0
           or amqpjms_client_blocked_seconds > 60
         for: 5m

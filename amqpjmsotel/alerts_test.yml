@@ -73,6 +73,13 @@ tests:
       - {series: 'amqpjms_client_expected{job="billing", instance="a", otel_scope_name="amqpjmsotel"}', values: 1x9 stale _ 1x48}
       - {series: 'amqpjms_client_healthy{job="billing", instance="a", server_port="5672"}', values: 1x9 stale}
     promql_expr_test: [{<<: *starts, exp_samples: [{labels: '{alertname="ServiceDown"}', value: 13}]}]
+  - name: an alert keeps its target's labels, by which Alertmanager routes it
+    interval: 1m
+    input_series:
+      - {series: 'up{job="billing", instance="a", team="shop"}', values: 1x9 0x50}
+      - {series: 'amqpjms_client_expected{job="billing", instance="a", team="shop"}', values: 1x9 stale}
+      - {series: 'amqpjms_client_healthy{job="billing", instance="a", team="shop", server_port="5672"}', values: 1x9 stale}
+    promql_expr_test: [{expr: 'count by (team) (ALERTS)', eval_time: 20m, exp_samples: [{labels: '{team="shop"}', value: 1}]}]
   - name: one customer's group is stuck, while others finish
     interval: 1m
     input_series:
@@ -138,7 +145,14 @@ tests:
       - {series: 'amqpjms_client_sent_total{job="billing", instance="a", server_port="5672"}', values: 7x60}
       - {series: 'amqpjms_client_not_sent_total{job="billing", instance="a", server_port="5672"}', values: 0x9 1x2 2x2 3x2 4x2 5x2 6x2 7x32}
       - {series: 'amqpjms_client_outcome_unknown_total{job="billing", instance="a", server_port="5672"}', values: 0x60}
-    promql_expr_test: [{expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 22m, exp_samples: [{labels: '{alertname="SendsFailOrWait"}', value: 1}]}]
+    promql_expr_test: &rare [{expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 22m, exp_samples: [{labels: '{alertname="SendsFailOrWait"}', value: 1}]}]
+  - name: a send in every third minute, to a full queue on Classic
+    interval: 1m
+    input_series:
+      - {series: 'amqpjms_client_sent_total{job="billing", instance="a", server_port="5672"}', values: 7x60}
+      - {series: 'amqpjms_client_not_sent_total{job="billing", instance="a", server_port="5672"}', values: 0x60}
+      - {series: 'amqpjms_client_outcome_unknown_total{job="billing", instance="a", server_port="5672"}', values: 0x9 1x2 2x2 3x2 4x2 5x2 6x2 7x32}
+    promql_expr_test: *rare
   - name: the output queue is missing for six minutes
     interval: 1m
     input_series:
@@ -202,6 +216,11 @@ tests:
       - {series: 'amqpjms_client_expected{job="billing", instance="a"}', values: 1x10}
       - {series: 'amqpjms_client_healthy{job="billing", instance="a", server_port="5672"}', values: 1x9}
     promql_expr_test: [{<<: *starts, exp_samples: []}]
+  - name: a short job pushes its metrics only once, after it has closed its Client
+    interval: 1m
+    input_series:
+      - {series: 'amqpjms_client_expected{job="billing", instance="a"}', values: _x10 1}
+    promql_expr_test: [{<<: *starts, exp_samples: []}]
   - name: a job with a target that has no Client, and another job that is down
     interval: 1m
     input_series:
@@ -222,6 +241,7 @@ tests:
   - name: a connection drops every four minutes
     interval: 1m
     input_series:
+      - {series: 'amqpjms_client_sent_total{job="billing", instance="a", server_port="5672"}', values: 0+600x60}
       - {series: 'amqpjms_client_not_sent_total{job="billing", instance="a", server_port="5672"}', values: 0x60}
       - {series: 'amqpjms_client_outcome_unknown_total{job="billing", instance="a", server_port="5672"}', values: 0x3 5x3 10x3 15x3 20x3 25x40}
     promql_expr_test: [{<<: *starts, exp_samples: []}]

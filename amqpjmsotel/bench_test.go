@@ -38,8 +38,9 @@ func BenchmarkModule(b *testing.B) {
 	b.Run("Send/lib=go-amqp-SDK", sendWithGoAMQP)
 	withEachProvider(b, "Consume", func(b *testing.B, client *amqpjms.Client) {
 		inBacklogs(b, client, func(n int) {
-			require.NoError(b, client.Consume(b.Context(), from("orders"), &amqpjms.ConsumeOptions{Limit: n}, func(context.Context, amqpjms.View) error {
-				return nil
+			require.NoError(b, client.Consume(b.Context(), from("orders"), &amqpjms.ConsumeOptions{Limit: n}, func(_ context.Context, v amqpjms.View) error {
+				_, _, err := v.Parts() // because go-amqp decodes the whole message
+				return err
 			}))
 		})
 	})
