@@ -3,23 +3,30 @@
 groups:
   - name: amqpjms
     rules:
-      # Each new process starts healthy, and may die before its first scrape. So restarts and failed scrapes count for
-      # each target of a job that has had a Client in the last day, and has not unregistered it. Remove a target when
-      # its process is meant to end. A pushed sample stays visible after its process has ended, so only a recent one counts.
-      # "max without" gives every cause the same labels, so that a change of the cause does not restart the three minutes.
+      # Each new process starts healthy, and may die before its first scrape. So the first two rules cover each target of
+      # a job that has had a Client in the last day, and has not unregistered it.
+      # Three restarts allow for a deploy, its rollback and another deploy.
+      - alert: ServiceKeepsRestarting
+        expr: changes(process_start_time_seconds[15m]) > 3 and on (job) last_over_time(amqpjms_client_expected[1d]) == 1
+        annotations:
+          summary: >-
+            {{ $labels.job }} has restarted more than three times in 15 minutes. Read its log.
+            If a release makes it crash, roll back at once, because the broker can turn good messages into dead letters.
+
+      # A pushed sample stays visible after its process has ended, so only a recent one counts.
+      # "max without" gives both causes the same labels, so that a change of the cause does not restart the three minutes.
       - alert: ServiceDown
         expr: |
           max without (otel_scope_name, otel_scope_version, otel_scope_schema_url) (
-            (up == 0 or changes(process_start_time_seconds[15m]) > 3)
-              and on (job) last_over_time(amqpjms_client_expected[1d]) == 1
+            up == 0 and on (job) last_over_time(amqpjms_client_expected[1d]) == 1
             or (amqpjms_client_expected == 1 and last_over_time(amqpjms_client_expected[2m]))
               unless on (job, instance) amqpjms_client_healthy
           )
         for: 3m
         annotations:
           summary: >-
-            {{ $labels.job }} is down, keeps restarting, or has no open Client for which it has called RecordStatus. Read its log.
-            If a release makes it crash, roll back at once, because the broker can turn good messages into dead letters.
+            {{ $labels.job }} is down, cannot connect to its broker, or has closed its only Client. Read its log.
+            If the process was meant to end, remove its target. If it is healthy, check that it calls RecordStatus.
 
       - alert: ServiceUnhealthy
         expr: amqpjms_client_healthy == 0
@@ -27,16 +34,18 @@ groups:
         annotations:
           summary: >-
             {{ $labels.job }} cannot reach its broker or a queue, or its handlers hang or keep failing.
-            Its log and Status.Err say which. It recovers by itself once the cause is gone, unless a handler hangs or its login was refused.
+            Its log and Status.Err say which. A handler can also hang in a send to a full queue.
+            The Client recovers by itself once the cause is gone, unless its login was refused.
 
+      # This alert gives way once ServiceUnhealthy fires, so that an outage raises only one of them.
       # If a message's attempts are more than a minute apart, widen the range to match your Backoff.
       - alert: MessageIsStuck
-        expr: increase(amqpjms_consumer_stuck_total[2m]) > 0 unless on (job, instance) amqpjms_client_healthy == 0
+        expr: increase(amqpjms_consumer_stuck_total[2m]) > 0 unless on (job, instance) max_over_time(amqpjms_client_healthy[3m]) == 0
         for: 3m
         annotations:
           summary: >-
-            A message keeps failing in {{ $labels.job }}, and its group waits behind it. The log has its id and the error.
-            Fix the cause, or let the handler give up on it with Permanent or Attempts.
+            A message from {{ $labels.messaging_destination_name }} keeps failing in {{ $labels.job }}, and its group waits behind it.
+            The log has its id and the error. Fix the cause, or let the handler give up on it with Permanent or Attempts.
 
       # increase misses the letters that a process makes before its first scrape, so the rest compares with the last known count.
       - alert: NewDeadLetters
@@ -47,7 +56,8 @@ groups:
               == last_over_time(amqpjms_consumer_given_up_total[1d] offset 10m)
         annotations:
           summary: >-
-            {{ $labels.job }} has given up on messages. Read their reasons with "jmswire dead list", fix the cause, and replay them.
+            {{ $labels.job }} has given up on messages from {{ $labels.messaging_destination_name }}.
+            Read their reasons with "jmswire dead list", fix the cause, and replay them.
 
       # Classic takes a message for a full queue and withholds the outcome, so there such a send counts only as unknown.
       # The second part is for a service that sends rarely, but at least every four minutes.

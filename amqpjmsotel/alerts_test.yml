@@ -38,7 +38,7 @@ tests:
       - {series: 'process_start_time_seconds{job="billing", instance="a"}', values: 0x9 600+60x50}
       - {series: 'amqpjms_client_expected{job="billing", instance="a"}', values: 1x60}
       - {series: 'amqpjms_client_healthy{job="billing", instance="a", server_port="5672"}', values: 1x60}
-    promql_expr_test: [{<<: *starts, exp_samples: [{labels: '{alertname="ServiceDown"}', value: 16}]}]
+    promql_expr_test: [{<<: *starts, exp_samples: [{labels: '{alertname="ServiceKeepsRestarting"}', value: 13}]}]
   - name: a crash with pauses that double, up to five minutes
     interval: 1m
     input_series:
@@ -46,7 +46,8 @@ tests:
       - {series: 'process_start_time_seconds{job="billing", instance="a"}', values: 0x9 1 2 3 stale _ 4 stale _x3 5 stale _x3 6 stale _x3 7 stale}
       - {series: 'amqpjms_client_expected{job="billing", instance="a"}', values: 1x12 stale}
       - {series: 'amqpjms_client_healthy{job="billing", instance="a", server_port="5672"}', values: 1x12 stale}
-    promql_expr_test: [{<<: *starts, exp_samples: [{labels: '{alertname="ServiceDown"}', value: 16}]}]
+    promql_expr_test:
+      - {<<: *starts, exp_samples: [{labels: '{alertname="ServiceKeepsRestarting"}', value: 15}, {labels: '{alertname="ServiceDown"}', value: 19}]}
   - name: a new replica waits in Dial, beside a healthy one
     interval: 1m
     input_series:
@@ -86,6 +87,14 @@ tests:
       - {series: 'amqpjms_client_healthy{job="billing", instance="a", server_port="5672"}', values: 1x60}
       - {series: 'amqpjms_consumer_stuck_total{job="billing", instance="a"}', values: _x12 6+6x48}
     promql_expr_test: [{<<: *starts, exp_samples: [{labels: '{alertname="MessageIsStuck"}', value: 16}]}]
+  - name: a stuck group fills the prefetch window, and one alert hands over to the other without a gap
+    interval: 1m
+    input_series:
+      - {series: 'amqpjms_client_healthy{job="billing", instance="a", server_port="5672"}', values: 1x19 0x40}
+      - {series: 'amqpjms_consumer_stuck_total{job="billing", instance="a"}', values: _x12 6+6x48}
+    promql_expr_test:
+      - {expr: &firing 'count(ALERTS{alertstate="firing"})', eval_time: 21m, exp_samples: [{labels: '{}', value: 1}]}
+      - {expr: *firing, eval_time: 23m, exp_samples: [{labels: '{}', value: 1}]}
   - name: a database is down for 20 minutes, which raises only one alert
     interval: 1m
     input_series:
