@@ -37,10 +37,10 @@ groups:
             Its log and Status.Err say which. A handler can also hang in a send to a full queue.
             The Client recovers by itself once the cause is gone, unless its login was refused.
 
-      # This alert gives way once ServiceUnhealthy fires, so that an outage raises only one of them.
+      # This alert gives way a minute after ServiceUnhealthy fires, so that an outage raises only one of them.
       # If a message's attempts are more than a minute apart, widen the range to match your Backoff.
       - alert: MessageIsStuck
-        expr: increase(amqpjms_consumer_stuck_total[2m]) > 0 unless on (job, instance) max_over_time(amqpjms_client_healthy[3m]) == 0
+        expr: increase(amqpjms_consumer_stuck_total[2m]) > 0 unless on (job, instance) max_over_time(amqpjms_client_healthy[4m]) == 0
         for: 3m
         annotations:
           summary: >-

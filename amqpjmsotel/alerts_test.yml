@@ -93,8 +93,8 @@ tests:
       - {series: 'amqpjms_client_healthy{job="billing", instance="a", server_port="5672"}', values: 1x19 0x40}
       - {series: 'amqpjms_consumer_stuck_total{job="billing", instance="a"}', values: _x12 6+6x48}
     promql_expr_test:
-      - {expr: &firing 'count(ALERTS{alertstate="firing"})', eval_time: 21m, exp_samples: [{labels: '{}', value: 1}]}
-      - {expr: *firing, eval_time: 23m, exp_samples: [{labels: '{}', value: 1}]}
+      - {expr: &firing 'count(ALERTS{alertstate="firing"})', eval_time: 22m, exp_samples: [{labels: '{}', value: 1}]}
+      - {expr: *firing, eval_time: 25m, exp_samples: [{labels: '{}', value: 1}]}
   - name: a database is down for 20 minutes, which raises only one alert
     interval: 1m
     input_series:
