@@ -26,6 +26,7 @@ groups:
         annotations:
           summary: >-
             {{ $labels.job }} is down, cannot connect to its broker, or has closed its only Client. Read its log.
+            If a release makes it crash, roll back at once, because the broker can turn good messages into dead letters.
             If the process was meant to end, remove its target. If it is healthy, check that it calls RecordStatus.
 
       - alert: ServiceUnhealthy
@@ -37,14 +38,14 @@ groups:
             Its log and Status.Err say which. A handler can also hang in a send to a full queue.
             The Client recovers by itself once the cause is gone, unless its login was refused.
 
-      # This alert gives way a minute after ServiceUnhealthy fires, so that an outage raises only one of them.
+      # This alert gives way up to a minute after ServiceUnhealthy fires, so that an outage raises only one of them.
       # If a message's attempts are more than a minute apart, widen the range to match your Backoff.
       - alert: MessageIsStuck
         expr: increase(amqpjms_consumer_stuck_total[2m]) > 0 unless on (job, instance) max_over_time(amqpjms_client_healthy[4m]) == 0
         for: 3m
         annotations:
           summary: >-
-            A message from {{ $labels.messaging_destination_name }} keeps failing in {{ $labels.job }}, and its group waits behind it.
+            A message{{ with $labels.messaging_destination_name }} from {{ . }}{{ end }} keeps failing in {{ $labels.job }}, and its group waits behind it.
             The log has its id and the error. Fix the cause, or let the handler give up on it with Permanent or Attempts.
 
       # increase misses the letters that a process makes before its first scrape, so the rest compares with the last known count.
@@ -56,7 +57,7 @@ groups:
               == last_over_time(amqpjms_consumer_given_up_total[1d] offset 10m)
         annotations:
           summary: >-
-            {{ $labels.job }} has given up on messages from {{ $labels.messaging_destination_name }}.
+            {{ $labels.job }} has given up on messages{{ with $labels.messaging_destination_name }} from {{ . }}{{ end }}.
             Read their reasons with "jmswire dead list", fix the cause, and replay them.
 
       # Classic takes a message for a full queue and withholds the outcome, so there such a send counts only as unknown.

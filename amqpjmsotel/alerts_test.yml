@@ -71,9 +71,20 @@ tests:
     interval: 1m
     input_series:
       - {series: 'up{job="billing", instance="a"}', values: 1x9 0 0 1x48}
-      - {series: 'amqpjms_client_expected{job="billing", instance="a", otel_scope_name="amqpjmsotel"}', values: 1x9 stale _ 1x48}
+      - {series: 'amqpjms_client_expected{job="billing", instance="a", otel_scope_name="amqpjmsotel", otel_scope_version="v", otel_scope_schema_url="u"}', values: 1x9 stale _ 1x48}
       - {series: 'amqpjms_client_healthy{job="billing", instance="a", server_port="5672"}', values: 1x9 stale}
     promql_expr_test: [{<<: *starts, exp_samples: [{labels: '{alertname="ServiceDown"}', value: 13}]}]
+  - name: a new replica keeps restarting before it calls Observe
+    interval: 1m
+    input_series:
+      - {series: 'process_start_time_seconds{job="billing", instance="b"}', values: _x10 600+60x50}
+      - {series: 'amqpjms_client_expected{job="billing", instance="a"}', values: 1x9 stale}
+    promql_expr_test: [{expr: 'count(ALERTS)', eval_time: 20m, exp_samples: [{labels: '{}', value: 1}]}]
+  - name: Dial waits, and the metrics are pushed half a minute before each evaluation
+    interval: 30s
+    input_series:
+      - {series: 'amqpjms_client_expected{job="billing", instance="a"}', values: _ 1 _ 1 _ 1 _ 1 _ 1 _ 1 _ 1}
+    promql_expr_test: [{expr: 'count(ALERTS{alertstate="firing"})', eval_time: 6m, exp_samples: [{labels: '{}', value: 1}]}]
   - name: an alert keeps its target's labels, by which Alertmanager routes it
     interval: 1m
     input_series:
@@ -112,6 +123,17 @@ tests:
     input_series:
       - {series: 'amqpjms_consumer_given_up_total{job="billing", instance="a", server_port="5672"}', values: _x10 1x50}
     promql_expr_test: [{<<: *starts, exp_samples: [{labels: '{alertname="NewDeadLetters"}', value: 10}]}]
+  - name: a summary names the service and the queue
+    interval: 1m
+    input_series:
+      - {series: 'amqpjms_consumer_given_up_total{job="billing", messaging_destination_name="orders"}', values: 0 1x5}
+    alert_rule_test:
+      - alertname: NewDeadLetters
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: billing, messaging_destination_name: orders}
+            exp_annotations:
+              summary: billing has given up on messages from orders. Read their reasons with "jmswire dead list", fix the cause, and replay them.
   - name: a letter in a job that is scraped only once
     interval: 1m
     input_series:
@@ -230,6 +252,12 @@ tests:
     input_series:
       - {series: 'amqpjms_client_expected{job="billing", instance="a"}', values: _x10 1}
     promql_expr_test: [{<<: *starts, exp_samples: []}]
+  - name: a program that has unregistered its Client keeps restarting
+    interval: 1m
+    input_series:
+      - {series: 'process_start_time_seconds{job="billing", instance="a"}', values: 0x9 600+60x50}
+      - {series: 'amqpjms_client_expected{job="billing", instance="a"}', values: 1x4 0x55}
+    promql_expr_test: [{expr: ALERTS, eval_time: 20m, exp_samples: []}]
   - name: a job with a target that has no Client, and another job that is down
     interval: 1m
     input_series:
