@@ -23,25 +23,38 @@ func (noDeadline) Deadline() (time.Time, bool) { return time.Time{}, false }
 // NewSession is like conn.NewSession, but safe to cancel. After a cancelled call of its own, go-amqp
 // may end a session that it never began, and the peer then closes the connection.
 func NewSession(ctx context.Context, conn *amqp.Conn) (*amqp.Session, error) {
+	begin := func() (*amqp.Session, error) { return conn.NewSession(context.Background(), nil) }
+	return openAside(ctx, begin, func(s *amqp.Session) { _ = s.Close(ctx) }) // ends it without waiting
+}
+
+// NewSender is like session.NewSender, but safe to cancel. After a cancelled call of its own, go-amqp never frees a link
+// whose attach it has not written.
+func NewSender(ctx context.Context, session *amqp.Session, address string, o *amqp.SenderOptions) (*amqp.Sender, error) {
+	attach := func() (*amqp.Sender, error) { return session.NewSender(context.Background(), address, o) }
+	return openAside(ctx, attach, func(s *amqp.Sender) { _ = s.Close(context.Background()) })
+}
+
+// openAside returns the results of open. If ctx ends first, open goes on alone, and discard gets what it has opened.
+func openAside[T any](ctx context.Context, open func() (*T, error), discard func(*T)) (*T, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	var session *amqp.Session
-	begun := make(chan error)
+	var opened *T
+	done := make(chan error)
 	go func() {
 		var err error
-		session, err = conn.NewSession(context.Background(), nil)
+		opened, err = open()
 		select {
-		case begun <- err:
+		case done <- err:
 		case <-ctx.Done():
 			if err == nil {
-				_ = session.Close(ctx) // ends it without waiting
+				discard(opened)
 			}
 		}
 	}()
 	select {
-	case err := <-begun:
-		return session, err
+	case err := <-done:
+		return opened, err
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
