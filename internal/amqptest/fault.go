@@ -28,6 +28,11 @@ func (b *Broker) DetachWith(address string, failure []byte) {
 	b.eachLink(address, func(l *link) { l.Detach(false, failure) })
 }
 
+// Delete closes the links of an address, as a broker does when their queue is deleted. The messages stay.
+func (b *Broker) Delete(address string) {
+	b.eachLink(address, func(l *link) { l.Detach(true, Failure("amqp:resource-deleted", nil)) })
+}
+
 // Abort starts and aborts a delivery to each receiver of an address that has credit.
 func (b *Broker) Abort(address string, start []byte) {
 	b.eachLink(address, func(l *link) {

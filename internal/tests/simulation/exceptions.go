@@ -31,7 +31,7 @@ const (
 	returnCounts             exception = "docs/operations.md: at its `Limit` or after an error"
 	refusalCounts            exception = "docs/operations.md: In `ConsumeTx`, the broker refuses a commit"
 	transactionNeedsSessions exception = "docs/limits.md: A transaction needs a session for each of its destinations, and one more for itself"
-	repliesNeedSession       exception = "client_request.go: it fails to open if other links keep all sessions"
+	repliesNeedSession       exception = "courier_request.go: it fails to open if other links keep all sessions"
 	scheduleIsGivenUp        exception = "client_tx.go: If the broker refuses the schedule, the commit fails, and ConsumeTx gives up on the consumed message"
 	othersTakeRoom           exception = "docs/troubleshooting.md: Other processes' open transactions filled the destination until `Attempts` ran out"
 	fullQueueFailsTransact   exception = "docs/troubleshooting.md: The Client ends a transaction if a destination accepts nothing for 5 s"
