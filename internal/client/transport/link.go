@@ -38,6 +38,7 @@ type Link struct {
 	err     error // why the link ended; from go-amqp or refuseExcess
 	sending
 	receiving
+	transacting
 }
 
 // attach starts tracking a link. c.mu is held.

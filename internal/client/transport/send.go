@@ -192,8 +192,8 @@ func (l *Link) writeTransfer(t *Transfer) {
 	b = wire.AppendNull(b)
 	more, fields := len(b), transferMore+1
 	b = wire.AppendBoolean(b, true)
-	if s.enlisted != nil { // [amqp 4.4.1]
-		b, fields = appendComposite(wire.AppendNull(b), stateTransactional, s.enlisted), transferState+1
+	if l.enlisted != nil { // [amqp 4.4.1]
+		b, fields = appendComposite(wire.AppendNull(b), stateTransactional, l.enlisted), transferState+1
 	}
 	fromMore := len(b) - more // endFrame may move the fields
 	b = endFrame(b, len(c.out), fields)
@@ -218,7 +218,7 @@ func (l *Link) readOutcome(f *frame, ids idRange, settled bool) {
 	found := false
 	takeRange(l.flights, ids, func(t *Transfer) {
 		if !found {
-			found, outcome = true, l.session.plainOutcome(f)
+			found, outcome = true, l.plainOutcome(f)
 			state = decodeState(outcome)
 			l.answers++
 		}

@@ -15,7 +15,7 @@ type session struct {
 	sinceFlow    uint32    // transfers received since our last flow
 	ownWindow    uint32    // as in go-amqp's begin
 
-	transacting
+	coordinating
 }
 
 // HasSession reports whether the peer has begun a session that it has not ended. go-amqp tells that a session has

@@ -9,8 +9,8 @@ import (
 )
 
 // go-amqp has no transactions [amqp 4], and sees a coordinator as a plain sender. A link becomes transactional only
-// through a call to Coordinate or Enlist, never because a user or peer chose a special name or address. Transaction
-// state is kept per session, so each link needs its own session.
+// through a call to Coordinate or Enlist, never because a user or peer chose a special name or address. A coordinator's
+// state is kept per session, so it needs its own session.
 
 // Descriptors [amqp 3.4] [amqp 3.5.4] [amqp 4.5].
 const (
@@ -40,12 +40,16 @@ func (id TxnID) equal(other TxnID) bool {
 	return bytes.Equal(a.Binary(), b.Binary()) && a.Err() == nil && b.Err() == nil
 }
 
-// transacting is a session's transaction state. Conn.mu guards it.
+// coordinating is the state of a coordinator's session. Conn.mu guards it.
+type coordinating struct {
+	asked       bool  // its link has asked for a coordinator
+	coordinator bool  // the peer attached the requested coordinator
+	spans       bool  // see Link.SpansSessions
+	declared    TxnID // the coordinator's last answer
+}
+
+// transacting is a link's transaction state. Conn.mu guards it.
 type transacting struct {
-	asked           bool  // its link has asked for a coordinator
-	coordinator     bool  // the peer attached the requested coordinator
-	spans           bool  // see Link.SpansSessions
-	declared        TxnID // the coordinator's last answer
 	enlisted        TxnID // the transaction for transfers and acceptances
 	inside, outside bool  // see Link.Transacted
 }
@@ -95,7 +99,7 @@ func (l *Link) Declared() (id TxnID) {
 func (l *Link) Enlist(id TxnID) {
 	l.conn.mu.Lock()
 	defer l.conn.mu.Unlock()
-	l.session.enlisted = id
+	l.enlisted = id
 }
 
 // Transacted reports how the peer has treated the link's enlisted transfers. inside is true if the peer answered a
@@ -104,7 +108,7 @@ func (l *Link) Enlist(id TxnID) {
 func (l *Link) Transacted() (inside, outside bool) {
 	l.conn.mu.Lock()
 	defer l.conn.mu.Unlock()
-	return l.session.inside, l.session.outside
+	return l.inside, l.outside
 }
 
 // toCoordinator points go-amqp's attach at the coordinator if the link's name came from Coordinate. c.mu is held.
@@ -137,22 +141,22 @@ func maySpanSessions(capabilities []byte) bool {
 
 // plainOutcome returns the encoded outcome in an incoming disposition, or nil if the outcome is unknown. A
 // transactional state can arrive on any connection, because a router forwards the consumer's state. Conn.mu is held.
-func (s *session) plainOutcome(f *frame) []byte {
+func (l *Link) plainOutcome(f *frame) []byte {
 	switch code, fields := f.composite(dispositionState); code {
 	case stateAccepted:
-		s.outside = s.outside || s.enlisted != nil
+		l.outside = l.outside || l.enlisted != nil
 	case stateTransactional:
-		if !s.enlisted.equal(fields[0]) || fields[1] == nil {
+		if !l.enlisted.equal(fields[0]) || fields[1] == nil {
 			return nil // a non-transactional send must not count as accepted
 		}
-		s.inside = true
+		l.inside = true
 		return fields[1]
 	case stateDeclared:
 		r := wire.NewReader(fields[0])
-		if id := r.Binary(); !s.coordinator || r.Err() != nil || len(id) > maxTxnID {
+		if id := r.Binary(); !l.session.coordinator || r.Err() != nil || len(id) > maxTxnID {
 			return nil
 		}
-		s.declared = bytes.Clone(fields[0])
+		l.session.declared = bytes.Clone(fields[0])
 		return []byte(plainAccepted)
 	}
 	if !f.has(dispositionState) {

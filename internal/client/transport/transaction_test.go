@@ -209,3 +209,16 @@ func FuzzEnlistedTransfer(f *testing.F) {
 		})
 	})
 }
+
+func TestEnlistLeavesTheSessionsOtherLinksAlone(t *testing.T) {
+	withDuet(t, func(d *duet) {
+		first := d.sender()
+		d.enlist()
+		require.NoError(t, d.senderWith("second", list(performAttach, "a1067365636f6e64", u(1), yes, null, null, null, list(terminusTarget, null))))
+		d.say(list(performFlow, u(0), u(100), u(0), u(100), u(1), u(0), u(10)))
+		require.True(t, d.acceptedWith(accepted))
+		require.False(t, d.last(performTransfer).has(transferState))
+		_, outside := first.Transacted()
+		require.False(t, outside)
+	})
+}
