@@ -165,7 +165,7 @@ func TestSenderStaysAfterLargeMessages(t *testing.T) {
 			require.NoError(t, g.sendSize("q", f.size))
 			time.Sleep(f.pause)
 		}
-		require.Equal(t, 1, g.frames("attach", ""))
+		require.Equal(t, 1, g.ownAttaches())
 	})
 }
 
@@ -179,7 +179,7 @@ func TestSmallMessagesFollowALargeOneOnItsLink(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 			require.NoError(t, g.sendText("q", strconv.Itoa(i)))
 		}
-		require.Equal(t, 1, g.frames("attach", ""))
+		require.Equal(t, 1, g.ownAttaches())
 		stored := g.stored("q")[1:]
 		require.Len(t, stored, count)
 		for i, m := range stored {
@@ -230,7 +230,7 @@ func TestSteadyFlowOverManyQueuesKeepsItsLinks(t *testing.T) {
 			require.NoError(t, g.sendSize(strconv.Itoa(i%queues), 64<<10))
 			time.Sleep(100 * time.Millisecond)
 		}
-		require.Equal(t, queues, g.frames("attach", ""))
+		require.Equal(t, queues, g.ownAttaches())
 	})
 }
 

@@ -72,6 +72,11 @@ func (g *rig) standFor(peer amqpjms.Peer) {
 	}
 }
 
+// ownAttaches counts the attaches, apart from those to Artemis's management service.
+func (g *rig) ownAttaches() int {
+	return g.frames("attach", "") - g.frames("attach", amqptest.Management)
+}
+
 func (g *rig) dial() { require.NoError(g.t, g.dialURL(rigURL)) }
 
 func (g *rig) dialURL(url string) (err error) {

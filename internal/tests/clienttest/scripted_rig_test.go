@@ -19,6 +19,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 	"github.com/amqpjms/amqpjms"
+	"github.com/amqpjms/amqpjms/internal/amqptest"
 	"github.com/amqpjms/amqpjms/internal/wire"
 	"github.com/stretchr/testify/require"
 )
@@ -73,6 +74,8 @@ type scriptedPeer struct {
 	busy  chan struct{} // has an element while the peer reads nothing
 	pace  atomic.Int64  // how long it takes to read a transfer
 	began atomic.Uint64 // the descriptor of a frame with which the test has begun to close something
+
+	isRefusing bool // only serve uses it
 
 	mu     sync.Mutex
 	frames []heardFrame
@@ -196,6 +199,9 @@ func (p *scriptedPeer) serve(conn net.Conn) {
 				f.fields = append(f.fields, hex.EncodeToString(r.Value()))
 			}
 		}
+		if p.refusesManagement(f) {
+			continue
+		}
 		p.mu.Lock()
 		p.frames = append(p.frames, f)
 		p.mu.Unlock()
@@ -203,6 +209,21 @@ func (p *scriptedPeer) serve(conn net.Conn) {
 			p.answer(f)
 		}
 	}
+}
+
+// refusesManagement refuses the link for a question to Artemis, which has the handle 1, and reports whether f concerns that link.
+// Scripts do not see it.
+func (p *scriptedPeer) refusesManagement(f heardFrame) bool {
+	switch {
+	case f.code == codeAttach && strings.Contains(f.fields[6], hexString(amqptest.Management)):
+		p.write(0, f.channel, hexList(codeAttach, f.fields[0], hexUint(1), hexTrue), hexList(codeDetach, hexUint(1), hexTrue, hexError()))
+		p.isRefusing = true
+	case f.code == codeDetach && p.isRefusing:
+		p.isRefusing = false
+	default:
+		return false
+	}
+	return true
 }
 
 func (p *scriptedPeer) answer(f heardFrame) {

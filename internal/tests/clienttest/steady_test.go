@@ -66,7 +66,7 @@ func TestSteadyState(t *testing.T) {
 				g.broker.Heartbeat()
 				time.Sleep(heartbeat)
 			}
-			attaches = g.frames("attach", "")
+			attaches = g.ownAttaches()
 			g.broker.ForgetFrames() // the broker keeps nothing else of a finished step
 			runtime.GC()            // with the next, this empties the pools
 			return heap(), runtime.NumGoroutine(), attaches

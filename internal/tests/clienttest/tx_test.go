@@ -34,7 +34,7 @@ func TestTransactCommits(t *testing.T) {
 		}))
 		require.Equal(t, texts, g.queued("a"))
 		require.NoError(t, g.transact(sending("second", "b")))
-		require.Equal(t, 3, g.frames("attach", "")-g.frames("attach", amqptest.Management), "the links are reused")
+		require.Equal(t, 3, g.ownAttaches(), "the links are reused")
 		require.NoError(t, g.sendText("b", "plain"))
 		require.Equal(t, []string{"forwarded", "second", "plain"}, g.queued("b"))
 		require.Equal(t, amqptest.Transactions{MostOpen: 1, Committed: 2}, g.transactions())

@@ -19,7 +19,7 @@ import java.util.List;
  */
 record Secured(int port, int certificatePort, Path dir) {
     static final String PASSWORD = "secret"; // of each user, and of the key stores
-    static final List<String> USERS = List.of("admin", "sender", "asker", "worker", "mover", "limited", "subscriber");
+    static final List<String> USERS = List.of("admin", "sender", "asker", "worker", "mover", "limited", "subscriber", "checker");
 
     /** Reads the arguments, and converts the files of DIR to server.p12 and trust.p12. */
     static Secured of(String[] args) throws Exception {
