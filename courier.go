@@ -19,6 +19,7 @@ import (
 
 const (
 	maxOutlets   = 8                      // RabbitMQ allows 64 sessions, and closes a connection that begins more
+	maxLetters   = 2                      // for one queue at once, so that a full queue leaves outlets to other messages
 	attachLimit  = time.Minute            // for the peer to open or close a Courier's link
 	cleanupPause = 200 * time.Millisecond // some peers clean up after answering, and never signal when they are done
 )
@@ -28,7 +29,8 @@ const (
 //
 // A Courier opens its own links, so a broker that refuses one of its messages leaves your links alone. It takes up to 8
 // sessions for replies and dead letters, and sends one message at a time in each. Requests take one more. They all last
-// until Close, or until the connection ends. A Courier does not reconnect, and logs with slog's default logger.
+// until Close, or until the connection ends. A message takes one round trip if one of those 8 links leads to its address, and
+// otherwise up to three. A Courier does not reconnect, and logs with slog's default logger.
 type Courier struct {
 	conn *amqp.Conn
 	peer Peer // as detected
@@ -40,7 +42,7 @@ type Courier struct {
 	goroutines sync.WaitGroup // those that serve a temporary queue
 
 	turns       sendGate // has an element for each outlet that is in use
-	letterTurns sendGate // leaves half of the outlets to replies while a dead-letter queue is full
+	letterTurns sync.Map // maps the address of each dead-letter queue to its sendGate; see maxLetters
 	requesters  throttle.Breaker[Destination]
 	warned      warningSet
 
@@ -52,7 +54,7 @@ type Courier struct {
 
 // NewCourier returns a Courier for conn. It opens nothing until it is used.
 func NewCourier(conn *amqp.Conn) *Courier {
-	c := &Courier{conn: conn, closed: make(chan struct{}), turns: make(sendGate, maxOutlets), letterTurns: make(sendGate, maxOutlets/2)}
+	c := &Courier{conn: conn, closed: make(chan struct{}), turns: make(sendGate, maxOutlets)}
 	c.life, c.end = context.WithCancelCause(context.Background())
 	if conn != nil {
 		c.peer, _ = DetectPeer(conn.Properties())
@@ -165,10 +167,10 @@ func (out *outlet) serves(l Link) bool {
 	return out.works && out.link.Address == l.Address && slices.Equal(out.link.Capabilities, l.Capabilities)
 }
 
-// borrow waits for an outlet, and prefers one that has the link. The caller must give it back.
+// borrow waits for an outlet, and prefers one that has the link. The caller must pass it to send or giveBack.
 func (c *Courier) borrow(ctx context.Context, l Link) (*outlet, error) {
 	if err := c.turns.enter(ctx); err != nil {
-		return nil, err
+		return nil, ErrNotSent.mark(err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -189,44 +191,57 @@ func (c *Courier) giveBack(out *outlet) {
 	c.turns.leave()
 }
 
-// send sends m like [Send], and may change its field To. That takes one round trip if an outlet has the link, and otherwise
-// up to three.
+// addressed gives m its address, and returns the link that m needs.
+func (c *Courier) addressed(m *amqp.Message, l Link) Link {
+	m.Properties = new(*propertiesOf(m))
+	m.Properties.To = &l.Address
+	if c.peer.prefersAnonymousLink(l.Address) {
+		return Link{}
+	}
+	return l
+}
+
+// send sends m like [Send], and then gives the outlet back. That takes one round trip if the outlet has the link, and
+// otherwise up to three.
 //
 // The failure of a link or session from an earlier call may not be about m, as when a queue was deleted and exists again. So
 // send then replaces what has failed, and tries again.
-func (c *Courier) send(ctx context.Context, l Link, m *amqp.Message) error {
-	if address := l.Address; c.peer.prefersAnonymousLink(address) {
-		m.Properties = new(*propertiesOf(m))
-		m.Properties.To, l = &address, Link{}
-	}
-	out, err := c.borrow(ctx, l)
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrNotSent, err)
-	}
+func (c *Courier) send(ctx context.Context, out *outlet, l Link, m *amqp.Message) (err error) {
 	for {
-		hadLink, hadSession := out.serves(l), out.session != nil
-		var err error
-		if !hadLink {
+		earlier, hadLink, hadSession := err, out.serves(l), out.session != nil
+		err = ctx.Err()
+		if err == nil && !hadLink {
 			attached := c.attachAside(ctx, out, l)
 			select {
 			case err = <-attached:
 			case <-ctx.Done():
-				return fmt.Errorf("%w: %w", ErrNotSent, ctx.Err())
+				return afterTry(earlier, ErrNotSent.mark(ctx.Err()))
 			}
 		}
 		if err == nil {
 			err = out.send(ctx, m)
+		} else {
+			err = ErrNotSent.mark(err)
 		}
+		err = afterTry(earlier, err)
 		c.noteFailure(out, err)
 		mayBeOlder := hadLink && !out.works || hadSession && out.session == nil
-		if !mayBeOlder || ctx.Err() != nil {
+		if !mayBeOlder || errors.Is(err, ctx.Err()) || isDone(c.conn.Done()) {
 			c.giveBack(out)
 			return err
 		}
 	}
 }
 
-// send sends m on the outlet's link. ctx must be able to end, because only then does Send recover from go-amqp's panics.
+// afterTry returns the result err of a try, in the light of the try before it. Either may be nil.
+func afterTry(earlier, err error) error {
+	if err != nil && errors.Is(earlier, ErrOutcomeUnknown) && !errors.Is(err, ErrOutcomeUnknown) {
+		return &doubtedError{"an earlier try may have arrived", err}
+	}
+	return err
+}
+
+// send sends m on the outlet's link.
 func (out *outlet) send(ctx context.Context, m *amqp.Message) error {
 	err := Send(ctx, out.sender, m)
 	switch {
@@ -234,10 +249,10 @@ func (out *outlet) send(ctx context.Context, m *amqp.Message) error {
 	case errors.Is(err, ErrNotSent) && errors.Is(err, ctx.Err()): // the link has not seen it
 	case out.link.Address == "" && errors.Is(err, ErrReleased): // such a link knows no queue, so a new one would do the same
 	default:
-		if _, errEncode := encodeRecovering(m); errEncode != nil {
-			return errEncode
-		}
 		out.works = false
+	}
+	if endsLink(err) {
+		return outcomeUnknown(err)
 	}
 	return err
 }
@@ -280,7 +295,7 @@ func (c *Courier) attach(out *outlet, l Link) error {
 		out.session, err = c.conn.NewSession(context.Background(), nil)
 	}
 	if err != nil {
-		return ErrNotSent.mark(err)
+		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), attachLimit)
 	defer cancel()
@@ -289,13 +304,15 @@ func (c *Courier) attach(out *outlet, l Link) error {
 	}
 	out.sender, err = out.session.NewSender(goamqp.HideDeadline(ctx), l.Address, options)
 	out.link, out.works = l, err == nil
-	switch {
-	case err == nil:
-		return nil
-	case err == ctx.Err(): // not a caller's deadline
-		return ErrNotSent.because("the broker has not opened the link within " + attachLimit.String())
+	return withoutAttachLimit(err)
+}
+
+// withoutAttachLimit returns the error of an attach so that nobody takes attachLimit for a caller's deadline.
+func withoutAttachLimit(err error) error {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return errAttachUnanswered
 	}
-	return ErrNotSent.mark(err)
+	return err
 }
 
 // noteFailure forgets the outlet's session if err, which may be nil, says that it has ended.
@@ -337,7 +354,8 @@ func (c *Courier) awaitCleanup() {
 // Unlike a Client, a Courier does not ask Artemis about the queue. If its address has another name, write ADDRESS::QUEUE,
 // or Artemis drops the letter.
 //
-// go-amqp cannot tell a missing body from a null, so a message that has neither body nor kind becomes a TextMessage.
+// go-amqp cannot tell a missing body from a null. So the letter of a message without a body is a TextMessage, unless that
+// message states another [MessageKind].
 func (c *Courier) DeadLetter(ctx context.Context, original View, to Destination, reason error) error {
 	if err := c.check(); err != nil {
 		return ErrNotSent.mark(err)
@@ -355,9 +373,10 @@ func (c *Courier) DeadLetter(ctx context.Context, original View, to Destination,
 		slog.ErrorContext(ctx, textLetterFailed, "from", at.destination.brief(), "to", to.brief(), "reason", c.peer.deadLetterReason(reason), "error", err)
 	}
 	return c.call(ctx, func(ctx context.Context) error {
+		var err error
 		for n := 1; ; n++ {
 			slow := time.AfterFunc(copyLimit, func() { logFailure(errLetterWaits) })
-			err := route.try(ctx, original.Message, reason)
+			err = afterTry(err, route.try(ctx, original.Message, reason))
 			slow.Stop()
 			if err == nil || errors.Is(err, ErrUnsendable) || isDone(c.conn.Done()) {
 				return err
@@ -397,6 +416,7 @@ type letterRoute struct {
 	from    Consumer
 	to      Destination
 	link    Link
+	turns   sendGate // of that queue
 }
 
 // routeOfLetters checks the source and the queue. setting says where the queue is from.
@@ -413,16 +433,17 @@ func (c *Courier) routeOfLetters(from Consumer, to Destination, setting string) 
 	case from.PreSettled:
 		return nil, wrongDeadLetter(to, setting, "a pre-settled message cannot wait for its letter")
 	}
-	return &letterRoute{c, from, to, l}, nil
+	turns, _ := c.letterTurns.LoadOrStore(l.Address, make(sendGate, maxLetters))
+	return &letterRoute{c, from, to, l, turns.(sendGate)}, nil
 }
 
 // try makes one try to have the dead letter of m accepted, with as many notes as the broker has room for. It waits long for
 // a full queue, because a letter that it abandoned would usually still arrive, and each further one would be a duplicate.
 func (r *letterRoute) try(ctx context.Context, m *amqp.Message, reason error) error {
-	if err := r.courier.letterTurns.enter(ctx); err != nil {
-		return fmt.Errorf("%w: %w", ErrNotSent, err)
+	if err := r.turns.enter(ctx); err != nil {
+		return ErrNotSent.mark(err)
 	}
-	defer r.courier.letterTurns.leave()
+	defer r.turns.leave()
 	ctx, cancel := context.WithTimeout(ctx, probeEvery)
 	defer cancel()
 
@@ -456,7 +477,12 @@ func (r *letterRoute) send(ctx context.Context, head *letterhead, original []byt
 	if err := head.checkSize(len(encoded), len(original)); err != nil {
 		return false, err
 	}
-	err = r.courier.send(ctx, r.link, r.restored(&letter, head.now))
+	m := r.restored(&letter, head.now)
+	l := r.courier.addressed(m, r.link)
+	out, err := r.courier.borrow(ctx, l)
+	if err == nil {
+		err = r.courier.send(ctx, out, l, m)
+	}
 	return hasWideProperties(&raw), failedSend("dead letter", r.to, err)
 }
 

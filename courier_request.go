@@ -25,13 +25,13 @@ import (
 // The copy is persistent if the request is, or if its own Header says so. Unless it has its own, it gets an id, the request's
 // priority, and the correlation id and group of [View.Answer] with [CorrelationIDFirst]. It states no kind of destination.
 //
-// Accept the request only if the result is nil. If the requester is gone, Reply logs a warning and returns nil. After an error,
-// return that error to [Workers], or call Reply again. That cannot help if the error matches [ErrUnsendable], because the reply
-// is too large or invalid, or if it is [Permanent]. It is permanent if the reply-to is missing ([ErrNoReplyTo]) or malformed,
-// or if it is forbidden or temporary and has refused every reply for 30 s. With security enabled, Artemis and Classic can
-// refuse the reply to a requester that is gone.
+// Give ctx a deadline, because a full reply queue makes a call wait. Accept the request only if the result is nil. If the
+// requester is gone, Reply logs a warning and returns nil. Another call cannot help after two kinds of error:
 //
-// Give ctx a deadline, because a full reply queue makes a call wait.
+//   - [ErrUnsendable] means that the reply is too large or invalid.
+//   - [ErrPermanent] means that the reply-to is missing ([ErrNoReplyTo]) or malformed. It also means that a temporary queue has
+//     taken no reply for 30 s, or that the broker has forbidden the reply-to for that long. With security enabled, Artemis and
+//     Classic can forbid the queue of a requester that is gone.
 func (c *Courier) Reply(ctx context.Context, request View, reply *amqp.Message) error {
 	if err := c.check(); err != nil {
 		return ErrNotSent.mark(err)
@@ -46,68 +46,107 @@ func (c *Courier) Reply(ctx context.Context, request View, reply *amqp.Message) 
 		return Permanent(ErrNotSent.mark(err))
 	}
 	// Artemis drops a message if its link states the wrong kind, as a guess can. But without a kind it makes a topic of a new
-	// name, so the link of a stated queue says so.
+	// name, so the link of a stated queue says so. A temporary topic keeps its kind too, which is never a guess.
 	if stated, _ := request.statedKind(AnnotationReplyTo, annotationReplyType); stated != Queue && stated != TemporaryTopic {
 		l.Capabilities = nil
 	}
 
-	m := request.replyProducer(a).ownReply(reply)
-	m.Properties.To, m.Properties.GroupID = &l.Address, cmp.Or(m.Properties.GroupID, a.GroupID.pointer())
-	if lacksID(m.Properties.CorrelationID) {
-		m.Properties.CorrelationID = correlationID
+	m := request.replyProducer(a).ownReply(reply, correlationID, a.GroupID)
+	l = c.addressed(m, l)
+	if err := c.makeSafe(m); err != nil {
+		return err
 	}
-	m, err := c.madeSafe(m)
-	if err != nil {
-		return ErrNotSent.mark(unsendable(err))
-	}
-	return c.call(ctx, func(ctx context.Context) error {
-		return c.concludeReply(ctx, a.Destination, failedSend("reply", a.Destination, c.send(ctx, l, m)))
-	})
+	return c.call(ctx, func(ctx context.Context) error { return c.sendReply(ctx, a.Destination, l, m) })
 }
 
-// ownReply returns a shallow copy of a reply, with a header and an id. p is the request's replyProducer.
-func (p Producer) ownReply(reply *amqp.Message) *amqp.Message {
-	m := ForJMS(nil, reply)
+// ownReply returns a shallow copy of a reply, with what it lacks. p is the request's replyProducer.
+func (p Producer) ownReply(reply *amqp.Message, correlationID any, group Opt[string]) *amqp.Message {
+	m := *reply
 	m.Header = new(*cmp.Or(reply.Header, &amqp.MessageHeader{Priority: p.Priority.v}))
 	m.Header.Durable = m.Header.Durable || p.Mode == Persistent
+
+	fields := *propertiesOf(reply)
+	if lacksID(fields.MessageID) {
+		fields.MessageID = NewID().Value()
+	}
+	if lacksID(fields.CorrelationID) {
+		fields.CorrelationID = correlationID
+	}
+	fields.GroupID = cmp.Or(fields.GroupID, group.pointer())
+	m.Properties = &fields
+
 	m.Annotations = maps.Clone(m.Annotations)
 	maps.DeleteFunc(m.Annotations, func(key, _ any) bool { // such as the request's own kind, in a reply that was made from it
 		name, _ := textFrom(key)
 		return name == AnnotationDestination || name == annotationToType
 	})
-	return m
+	return &m
 }
 
-// madeSafe returns m with a body, without which RabbitMQ closes the link. It refuses a part that would cost the message, or
-// the user's whole connection.
-func (c *Courier) madeSafe(m *amqp.Message) (*amqp.Message, error) {
-	if body := (Body{Data: m.Data, Sequences: m.Sequence, Value: m.Value}); body.checkUnmixed() != nil {
-		return m, nil // Watermill sends both Data and Value, which a Forwarder would refuse
+// makeSafe gives m a body if the broker needs one. It refuses a part that would cost the message, or the user's connection.
+func (c *Courier) makeSafe(m *amqp.Message) error {
+	if c.peer.needsBody() && len(m.Data)+len(m.Sequence) == 0 && m.Value == nil {
+		m.Value = amqp.Null{}
 	}
-	return Forwarder{To: c.peer}.Forward(m, time.Now())
+	encoded, err := encodeRecovering(m)
+	if err != nil {
+		return err
+	}
+	d := draft{purpose: asStamped, to: &c.peer, now: time.Now().UnixMilli()}
+	if err := d.checkWritten(encoded); err != nil {
+		return ErrNotSent.mark(unsendable(err))
+	}
+	return nil
 }
 
-// concludeReply returns what the result of sending a reply means for its request.
-func (c *Courier) concludeReply(ctx context.Context, to Destination, err error) error {
-	_, lostConnection := errors.AsType[*amqp.ConnError](err)
-	isRefusal := remoteError(err) != nil || errors.Is(err, ErrNotAccepted)
-	switch {
-	case err == nil:
-		c.requesters.Note(to, throttle.Taken)
-	case lostConnection, errors.Is(err, ctx.Err()), !isRefusal: // that says nothing about the requester
-	case errors.Is(err, ErrReleased) && c.peer.isRabbitMQ(), isMissing(err, to):
-		logDroppedReply(ctx, slog.Default(), &c.peer, to, err)
-		return nil
-	case isCondition(err, amqp.ErrCondMessageSizeExceeded):
-		return unsendable(err)
-	case to.Kind.IsTemporary(), isCondition(err, amqp.ErrCondUnauthorizedAccess, amqp.ErrCondNotAllowed):
-		isStuck := c.requesters.Note(to, throttle.Refused)
-		if isStuck {
-			return stuckRequester(err)
-		}
+// sendReply sends a reply, and returns what the result means for its request. Like the Client, it gives up on a temporary
+// queue that takes nothing, because the requests of one stuck requester would otherwise fill the responder.
+func (c *Courier) sendReply(ctx context.Context, to Destination, l Link, m *amqp.Message) error {
+	out, err := c.borrow(ctx, l) // first, because this wait does not count against the requester
+	if err != nil {
+		return failedSend("reply", to, err)
+	}
+	try := func(ctx context.Context) (result throttle.Result) {
+		result, err = c.judgeReply(ctx, to, failedSend("reply", to, c.send(ctx, out, l, m)))
+		return result
+	}
+	var isStuck bool
+	if to.Kind.IsTemporary() {
+		isStuck = c.requesters.Do(ctx, to, ownReplyTrial, func() bool { return c.ended() == nil }, try)
+	} else if result := try(ctx); result == throttle.Taken || isCondition(err, amqp.ErrCondUnauthorizedAccess, amqp.ErrCondNotAllowed) {
+		isStuck = c.requesters.Note(to, result)
+	}
+	if isStuck && !errors.Is(ctx.Err(), context.Canceled) {
+		return stuckRequester(err)
 	}
 	return err
 }
+
+// judgeReply returns what the result of a send shows about the requester, and the result of Reply.
+func (c *Courier) judgeReply(ctx context.Context, to Destination, err error) (throttle.Result, error) {
+	_, lostConnection := errors.AsType[*amqp.ConnError](err)
+	switch {
+	case err == nil:
+		return throttle.Taken, nil
+	case lostConnection: // its condition is not about the reply
+		return throttle.Untried, err
+	case errors.Is(err, ctx.Err()), errors.Is(err, errAttachUnanswered):
+		return throttle.NotTaken, err
+	case errors.Is(err, ErrReleased) && c.peer.isRabbitMQ(), isMissing(err, to):
+		logDroppedReply(ctx, slog.Default(), &c.peer, to, err)
+		return throttle.Untried, nil
+	case isCondition(err, amqp.ErrCondMessageSizeExceeded):
+		return throttle.Untried, unsendable(err)
+	}
+	return throttle.Refused, err
+}
+
+// replyTrial is how long a reply may take when it tests whether a stuck requester has recovered. A Client adds time
+// for the round trips that it has measured, and a Courier, which has measured none, allows for a distant broker.
+const (
+	replyTrial    = 250 * time.Millisecond
+	ownReplyTrial = replyTrial + time.Second
+)
 
 // stuckRequester makes a reply's error permanent, and adds that the requester is not accepting replies.
 func stuckRequester(cause error) error {
@@ -277,7 +316,7 @@ func (c *Courier) serveReplies(q, last *ownReplyQueue) {
 			q.dispatch(from.View(m, time.Now()), nil, slog.Default(), c.warnOnce)
 		}
 	}
-	q.err = err
+	q.err = withoutAttachLimit(err)
 	close(q.lost)
 }
 

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -72,13 +73,14 @@ func TestCourierReplyFollowsItsRequest(t *testing.T) {
 
 		got = answer(request, &amqp.Message{Header: &amqp.MessageHeader{Priority: 2}, Properties: &amqp.MessageProperties{CorrelationID: "own"}, Value: "a"})
 		assert.Equal(t, []any{&amqp.MessageHeader{Durable: true, Priority: 2}, "own"}, []any{got.Header, got.Properties.CorrelationID})
+		assert.NotNil(t, got.Properties.MessageID)
 		forJMS := ForJMS(nil, reply)
 		assert.True(t, answer(request, forJMS).Header.Durable, "the header of ForJMS is no choice")
 		assert.False(t, forJMS.Header.Durable)
 
-		stated := amqp.Annotations{AnnotationDestination: int8(0), amqp.Symbol(annotationToType): "queue", "x-own": "a"}
+		stated := amqp.Annotations{AnnotationDestination: int8(0), amqp.Symbol(annotationToType): "queue", AnnotationDeliveryDelay: int64(5000)}
 		got = answer(request, &amqp.Message{Annotations: stated, Properties: &amqp.MessageProperties{CorrelationID: ""}, Value: "a"})
-		assert.Equal(t, []any{amqp.Annotations{"x-own": "a"}, uint64(42)}, []any{got.Annotations, got.Properties.CorrelationID})
+		assert.Equal(t, []any{amqp.Annotations{AnnotationDeliveryDelay: int64(5000)}, uint64(42)}, []any{got.Annotations, got.Properties.CorrelationID})
 		assert.Len(t, stated, 3)
 
 		got = answer(request, &amqp.Message{Data: [][]byte{{'a'}}, Value: "a", ApplicationProperties: map[string]any{"n": 1}})
@@ -196,7 +198,7 @@ func TestCourierReplySendsNothingFatal(t *testing.T) {
 		}}
 		c := dialCourier(t, broker.Dial())
 		require.NoError(t, c.Reply(t.Context(), requestFrom("replies", Queue), new(amqp.Message)))
-		err := c.Reply(t.Context(), requestFrom("replies", Queue), &amqp.Message{Annotations: amqp.Annotations{"note": "a"}, Value: "a"})
+		err := c.Reply(t.Context(), requestFrom("replies", Queue), &amqp.Message{Annotations: amqp.Annotations{"note": "a"}, Data: [][]byte{{'a'}}, Value: "a"})
 		assert.ErrorIs(t, err, ErrUnsendable)
 		assert.Equal(t, 1, framesNamed(broker, "transfer"))
 	})
@@ -441,4 +443,34 @@ func TestCourierRequestAfterItsQueueIsLost(t *testing.T) {
 		require.ErrorIs(t, err, ErrNotSent)
 		time.Sleep(time.Second)
 	})
+}
+
+// The requests of the stuck requester fill Held, so the next one arrives only once they have become letters.
+func TestOneStuckRequesterDoesNotStopTheResponder(t *testing.T) {
+	for name, stuck := range map[string]amqptest.Answer{"no credit": {Blocked: true}, "refused without an error": {RefuseSilently: true}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				broker := &amqptest.Broker{Product: announcedArtemis, Answer: func(a amqptest.Attach) amqptest.Answer {
+					return map[string]amqptest.Answer{"stuck": stuck}[a.Address]
+				}}
+				c := dialCourier(t, broker.Dial())
+				w := workersWithLetters(c)
+				w.Retries, w.Handlers = 0, maxOutlets
+				for i, replyTo := range append(slices.Repeat([]string{"stuck"}, w.Held), "good") {
+					m := requestFrom(replyTo, TemporaryQueue).Message
+					m.Value = int64(i)
+					broker.Publish("orders", must(m.MarshalBinary()))
+				}
+				open := must(w.Consumer.Open(t.Context(), c.conn, 1, -1))
+				_ = w.Run(endingIn(t, time.Minute), open.Receiver, func(ctx context.Context, v View) (Outcome, error) {
+					ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+					defer cancel()
+					return Accepted, c.Reply(ctx, v, &amqp.Message{Value: "a"})
+				})
+				require.NoError(t, open.Leave(t.Context()))
+				assert.Len(t, broker.Messages("good"), 1)
+				assert.Len(t, broker.Messages("dead"), w.Held)
+			})
+		})
+	}
 }

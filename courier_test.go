@@ -384,3 +384,92 @@ func TestCourierCloseWaitsForAnAttachAsLongAsItMay(t *testing.T) {
 		assert.Equal(t, 1, framesNamed(broker, "end"))
 	})
 }
+
+// The connection drops while the message awaits its outcome on a kept link, as when a broker is killed.
+func TestCourierClaimsNoErrNotSentForAStoredMessage(t *testing.T) {
+	m := &amqp.Message{Value: "a"}
+	for name, send := range map[string]func(*testing.T, *Courier) error{
+		"reply": func(t *testing.T, c *Courier) error { return c.Reply(t.Context(), requestFrom("q", Queue), m) },
+		"letter": func(t *testing.T, c *Courier) error {
+			return c.DeadLetter(t.Context(), fromOrders(t, Peer{}, m), Queue.Named("q"), errNoStock)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var cuts atomic.Bool
+				broker := &amqptest.Broker{CutsAfter: func(f amqptest.Frame, _ bool) bool { return f.Name == "transfer" && cuts.Load() }}
+				c := dialCourier(t, broker.Dial())
+				require.NoError(t, send(t, c))
+				cuts.Store(true)
+				err := send(t, c)
+				require.Len(t, broker.Messages("q"), 2)
+				assert.ErrorIs(t, err, ErrOutcomeUnknown)
+				assert.NotErrorIs(t, err, ErrNotSent)
+			})
+		})
+	}
+}
+
+// The queue has room again after a minute. That is shortly before the stop, or during a stop that waits for a handler.
+func TestWorkersAcceptAMessageAsSoonAsItsLetterIsStored(t *testing.T) {
+	for _, stop := range []time.Duration{61 * time.Second, 59 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			hasRoom := time.Now().Add(time.Minute)
+			broker := &amqptest.Broker{Lag: func(string) time.Duration { return time.Until(hasRoom) }}
+			ordersOn(t, broker, "slow", "1", "2", "3", "4", "5")
+			c := dialCourier(t, broker.Dial())
+			w := workersWithLetters(c)
+			w.Handlers, w.Backoff = 2, func(int) time.Duration { return time.Hour }
+			open := must(w.Consumer.Open(t.Context(), c.conn, 1, -1))
+			_ = w.Run(endingIn(t, stop), open.Receiver, func(_ context.Context, v View) (Outcome, error) {
+				if v.Message.Value != "slow" {
+					return Rejected, nil
+				}
+				time.Sleep(2 * time.Minute)
+				if stop > time.Minute {
+					assert.Equal(t, 5, framesNamed(broker, "disposition"), "long before their Backoff ends")
+				}
+				return Accepted, nil
+			})
+			require.NoError(t, open.Leave(t.Context()))
+			assert.Len(t, broker.Messages("dead"), 5)
+			assert.Empty(t, broker.Messages("orders"))
+		})
+	}
+}
+
+func TestAFullDeadLetterQueueHoldsUpNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker := &amqptest.Broker{Answer: func(a amqptest.Attach) amqptest.Answer { return amqptest.Answer{Blocked: a.Address == "full"} }}
+		c, original := dialCourier(t, broker.Dial()), fromOrders(t, Peer{}, &amqp.Message{Value: "a"})
+		var letters sync.WaitGroup
+		for range maxOutlets {
+			letters.Go(func() {
+				assert.ErrorIs(t, c.DeadLetter(endingIn(t, time.Minute), original, Queue.Named("full"), errNoStock), context.DeadlineExceeded)
+			})
+		}
+		synctest.Wait()
+		assert.NoError(t, c.DeadLetter(endingIn(t, time.Second), original, Queue.Named("other"), errNoStock))
+		letters.Wait()
+	})
+}
+
+// Reply fails at once after Close, and the run may not have begun to stop. RabbitMQ would delete the rejected request.
+func TestWorkersGiveUpOnNoMessageBecauseTheirCourierIsClosed(t *testing.T) {
+	for range 20 {
+		synctest.Test(t, func(t *testing.T) {
+			broker := new(amqptest.Broker)
+			ordersOn(t, broker, "order")
+			c := dialCourier(t, broker.Dial())
+			w := workersWithLetters(c)
+			w.Retries, w.DeadLetter, w.Failed = 0, Destination{}, func(View, error) Outcome { return Rejected }
+			open := must(w.Consumer.Open(t.Context(), c.conn, 1, -1))
+			require.ErrorIs(t, w.Run(t.Context(), open.Receiver, func(ctx context.Context, _ View) (Outcome, error) {
+				_ = c.Close(endingIn(t, 0))
+				return Accepted, c.Reply(ctx, requestFrom("replies", Queue), &amqp.Message{Value: "a"})
+			}), ErrClosed)
+			require.NoError(t, open.Leave(t.Context()))
+			require.Len(t, broker.Messages("orders"), 1)
+		})
+	}
+}
