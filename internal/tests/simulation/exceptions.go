@@ -36,7 +36,7 @@ const (
 	othersTakeRoom           exception = "docs/troubleshooting.md: Other processes' open transactions filled the destination until `Attempts` ran out"
 	fullQueueFailsTransact   exception = "docs/troubleshooting.md: The Client ends a transaction if a destination accepts nothing for 5 s"
 	transactionFillsQueue    exception = "docs/troubleshooting.md: Uncommitted messages can fill a small queue"
-	attachTimesOut           exception = "client_conn.go: the peer did not answer the attach"
+	attachTimesOut           exception = "conn.go: the peer did not answer the attach"
 
 	// Rule 4.
 	brokerHasNoGroups     exception = "docs/groups.md: The broker must also keep each group with one consumer"
