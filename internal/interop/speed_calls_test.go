@@ -30,21 +30,28 @@ func BenchmarkClientCalls(b *testing.B) {
 	optimizeJVMs(b)
 	t := newTimeTable(speedSettings(b), "Client", "plain go-amqp", "Qpid JMS")
 	jvm := startJMSSide(b)
-	for _, on := range []struct {
-		name   string
-		broker broker
-	}{
-		{"Classic", installedActiveMQ()},
-		{"Artemis", installedArtemis()},
-		{"Broker-J", installedBrokerJ()},
-		{"quorum queue", installedRabbitMQ()},
-	} {
+	for _, on := range latencyBrokers() {
 		selected := func(row string) bool { return t.Rows.MatchString(on.name + row) }
 		if slices.ContainsFunc([]string{rowRequest, rowNamedRequest, rowSendAll, rowShortProgram}, selected) {
 			b.Run(on.broker.name, func(b *testing.B) { t.compareCalls(b, on.name, on.broker, jvm) })
 		}
 	}
 	t.print()
+}
+
+// A namedBroker has the name that its rows begin with.
+type namedBroker struct {
+	name   string
+	broker broker
+}
+
+func latencyBrokers() []namedBroker {
+	return []namedBroker{
+		{"Classic", installedActiveMQ()},
+		{"Artemis", installedArtemis()},
+		{"Broker-J", installedBrokerJ()},
+		{"quorum queue", installedRabbitMQ()},
+	}
 }
 
 // compareCalls starts a broker and measures its rows. One Client answers the requests of all sides.
