@@ -4,6 +4,7 @@ package interop
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"sync"
@@ -31,6 +32,7 @@ type courierSite struct {
 	toRequests, toDead *amqp.Sender // of the asker, and of the mover
 	replyBox           replyBox     // of the asker
 	served             textCount    // the requests that the worker has received
+	parked             *mailbox     // lasts through all steps, because a consumer that leaves can change the order of the queue
 }
 
 // A textCount counts texts. Its methods are safe for concurrent use.
@@ -102,6 +104,7 @@ func (s *courierSite) run(t *testing.T) {
 	s.toRequests = must(amqpjms.Producer{Peer: peer, Destination: s.requests}.Open(patiently(t), s.asker.session))
 	s.toDead = must(amqpjms.Producer{Peer: peer, Destination: s.dead}.Open(patiently(t), s.mover.session))
 	s.replyBox = s.asker.replyBox(t)
+	s.parked = s.admin.mailbox(t, amqpjms.Consumer{Destination: s.dead})
 	s.serve(t)
 
 	step := func(name string, test func(*testing.T)) {
@@ -153,11 +156,9 @@ func (s *courierSite) requireOwnLinks(t *testing.T) {
 // letters empties the dead-letter queue. A message on the mover's own link marks the end.
 func (s *courierSite) letters(t *testing.T) (texts []string) {
 	t.Helper()
-	end := &amqp.Message{Header: &amqp.MessageHeader{Durable: true, Priority: amqpjms.DefaultPriority}, Value: "end"}
+	end := &amqp.Message{Header: &amqp.MessageHeader{Durable: true, Priority: amqpjms.DefaultPriority}, Value: "end " + rand.Text()}
 	require.NoError(t, amqpjms.Send(patiently(t), s.toDead, end))
-	in := s.admin.mailbox(t, amqpjms.Consumer{Destination: s.dead})
-	defer in.stop()
-	for text := textIn(in.next(t)); text != "end"; text = textIn(in.next(t)) {
+	for text := textIn(s.parked.next(t)); text != end.Value; text = textIn(s.parked.next(t)) {
 		texts = append(texts, text)
 	}
 	return texts
