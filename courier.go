@@ -19,7 +19,8 @@ import (
 
 const (
 	maxOutlets   = 8                      // RabbitMQ allows 64 sessions, and closes a connection that begins more
-	maxLetters   = 2                      // for one queue at once, so that a full queue leaves outlets to other messages
+	maxLetters   = 2                      // for one queue at once, which limits the duplicates of probeEvery
+	maxTries     = 8                      // of one message, on links that end for other reasons
 	attachLimit  = time.Minute            // for the peer to open or close a Courier's link
 	cleanupPause = 200 * time.Millisecond // some peers clean up after answering, and never signal when they are done
 )
@@ -27,10 +28,13 @@ const (
 // A Courier sends replies, requests and dead letters on a connection that you have dialed. With a [Client], you need none.
 // Make one for each connection, and share it: its methods are safe for concurrent use, and with any context.
 //
-// A Courier opens its own links, so a broker that refuses one of its messages leaves your links alone. It takes up to 8
-// sessions for replies and dead letters, and sends one message at a time in each. Requests take one more. They all last
-// until Close, or until the connection ends. A message takes one round trip if one of those 8 links leads to its address, and
-// otherwise up to three. A Courier does not reconnect, and logs with slog's default logger.
+// A Courier opens its own links, so a broker that refuses one of its messages leaves your links alone. It keeps links to 8
+// addresses for replies and dead letters, each in its own session. A message for one of those takes one round trip, and any
+// other up to three. Requests take one more session. All last until Close, or until the connection ends. A Courier does not
+// reconnect, and logs with slog's default logger.
+//
+// RabbitMQ ends a session that sends to a forbidden address. If you begin a session of your own at that very moment, go-amqp
+// can end that one too, so open your links first.
 type Courier struct {
 	conn *amqp.Conn
 	peer Peer // as detected
@@ -39,28 +43,29 @@ type Courier struct {
 	end        context.CancelCauseFunc
 	closing    sync.Once
 	closed     chan struct{}  // closed when Close has ended every session
-	goroutines sync.WaitGroup // those that serve a temporary queue
+	goroutines sync.WaitGroup // those that attach a link, or serve a temporary queue; none starts after Close
 
-	turns       sendGate // has an element for each outlet that is in use
-	letterTurns sync.Map // maps the address of each dead-letter queue to its sendGate; see maxLetters
+	line        sendGate      // the calls that want an outlet pass it in turn, so that busy addresses cannot starve another
+	freed       chan struct{} // tells the first in line that an outlet has no calls any more
+	letterTurns sync.Map      // maps the address of each dead-letter queue to its sendGate; see maxLetters
 	requesters  throttle.Breaker[Destination]
 	warned      warningSet
 
 	mu           sync.Mutex
-	idle         []*outlet // the first is the next to lose its link
+	outlets      []*outlet // the least recently used comes first
 	sessionEnded time.Time // when the last one did
 	replies      *ownReplyQueue
 }
 
 // NewCourier returns a Courier for conn. It opens nothing until it is used.
 func NewCourier(conn *amqp.Conn) *Courier {
-	c := &Courier{conn: conn, closed: make(chan struct{}), turns: make(sendGate, maxOutlets)}
+	c := &Courier{conn: conn, closed: make(chan struct{}), line: newSendGate(), freed: make(chan struct{}, 1)}
 	c.life, c.end = context.WithCancelCause(context.Background())
 	if conn != nil {
 		c.peer, _ = DetectPeer(conn.Properties())
 	}
 	for range maxOutlets {
-		c.idle = append(c.idle, new(outlet))
+		c.outlets = append(c.outlets, new(outlet))
 	}
 	return c
 }
@@ -87,19 +92,21 @@ func (c *Courier) Close(ctx context.Context) error {
 	}
 }
 
-// endSessions first waits for each outlet, because the end of a session during an attach can stall Artemis.
+// endSessions first waits for the attaches, because the end of a session during an attach can stall Artemis.
 func (c *Courier) endSessions() {
+	c.goroutines.Wait()
 	var ends sync.WaitGroup
-	for range maxOutlets {
-		if out, _ := c.borrow(context.Background(), Link{}); out.session != nil {
+	c.mu.Lock()
+	for _, out := range c.outlets {
+		if l := out.link; l != nil && l.session != nil {
 			ends.Go(func() {
-				_ = out.session.Close(context.Background()) // a session that fails to close has ended already
+				_ = l.session.Close(context.Background()) // a session that fails to close has ended already
 				c.noteSessionEnd()
 			})
 		}
 	}
+	c.mu.Unlock()
 	ends.Wait()
-	c.goroutines.Wait()
 	c.awaitCleanup() // the user may begin a session next
 	close(c.closed)
 }
@@ -154,83 +161,115 @@ func (c *Courier) linkTo(peer Peer, to Destination) (Link, error) {
 	return l, c.peer.checkTargetAddress(l.Address, to.Kind, announcedVersion(c.conn.Properties()))
 }
 
-// An outlet is a session with one sender, which serves one call at a time. So a broker that ends the link or the session
-// because of one message, as RabbitMQ does for a forbidden address, affects no other message and no link of the user.
+// An outlet is a session with one sender, which all calls for one address share. So a broker that ends the link or the session
+// because of an address, as RabbitMQ does for a forbidden one, affects no message for another. Courier.mu guards it.
 type outlet struct {
-	session *amqp.Session // nil before the first use, and after the peer has ended it
-	sender  *amqp.Sender
-	link    Link
-	works   bool // sender is attached, and has had no failure
+	to    Link
+	calls int      // that use it now; an attach counts too
+	link  *ownLink // nil before the first use
 }
 
-func (out *outlet) serves(l Link) bool {
-	return out.works && out.link.Address == l.Address && slices.Equal(out.link.Capabilities, l.Capabilities)
+// An ownLink is one attach of an outlet's sender.
+type ownLink struct {
+	Link
+	inherited bool // the session is that of an earlier link
+
+	ready     chan struct{} // closed when the next three fields are set
+	session   *amqp.Session // nil if none could begin
+	sender    *amqp.Sender
+	errAttach error
+
+	failure error // why it must be replaced; Courier.mu guards it
 }
 
-// borrow waits for an outlet, and prefers one that has the link. The caller must pass it to send or giveBack.
-func (c *Courier) borrow(ctx context.Context, l Link) (*outlet, error) {
-	if err := c.turns.enter(ctx); err != nil {
+// serves reports whether l, which may be nil, is the wanted link and has not failed.
+func (l *ownLink) serves(wanted Link) bool {
+	return l != nil && l.failure == nil && isSameTarget(l.Link, wanted)
+}
+
+func isSameTarget(a, b Link) bool {
+	return a.Address == b.Address && slices.Equal(a.Capabilities, b.Capabilities)
+}
+
+// borrow waits for an outlet to an address. The caller must give it back.
+func (c *Courier) borrow(ctx context.Context, to Link) (*outlet, error) {
+	if err := c.line.enter(ctx); err != nil {
 		return nil, ErrNotSent.mark(err)
 	}
+	defer c.line.leave()
+	for {
+		if out := c.takeOutlet(to); out != nil {
+			return out, nil
+		}
+		select {
+		case <-c.freed:
+		case <-ctx.Done():
+			return nil, ErrNotSent.mark(ctx.Err())
+		}
+	}
+}
+
+// linkFor returns the link that carries the messages for an address.
+func (c *Courier) linkFor(to Link) Link {
+	if c.peer.prefersAnonymousLink(to.Address) {
+		return Link{}
+	}
+	return to
+}
+
+// takeOutlet returns the outlet of an address. Otherwise it takes an unused one, if possible with the right link, or with no
+// link to lose. It returns nil if all are in use.
+func (c *Courier) takeOutlet(to Link) *outlet {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	i := max(0, slices.IndexFunc(c.idle, func(out *outlet) bool { return out.serves(l) }))
-	out := c.idle[i]
-	c.idle = slices.Delete(c.idle, i, i+1)
-	return out, nil
+	for _, suits := range [...]func(*outlet) bool{
+		func(out *outlet) bool { return isSameTarget(out.to, to) },
+		func(out *outlet) bool { return out.calls == 0 && out.link.serves(c.linkFor(to)) },
+		func(out *outlet) bool { return out.calls == 0 && (out.link == nil || out.link.failure != nil) },
+		func(out *outlet) bool { return out.calls == 0 },
+	} {
+		if i := slices.IndexFunc(c.outlets, suits); i >= 0 {
+			out := c.outlets[i]
+			c.outlets = append(slices.Delete(c.outlets, i, i+1), out)
+			out.to, out.calls = to, out.calls+1
+			return out
+		}
+	}
+	return nil
 }
 
 func (c *Courier) giveBack(out *outlet) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	place := len(c.idle)
-	if !out.works { // it has no link to lose
-		place = 0
+	out.calls--
+	if out.calls == 0 && len(c.freed) == 0 {
+		c.freed <- struct{}{}
 	}
-	c.idle = slices.Insert(c.idle, place, out)
-	c.turns.leave()
 }
 
-// addressed gives m its address, and returns the link that m needs.
-func (c *Courier) addressed(m *amqp.Message, l Link) Link {
-	m.Properties = new(*propertiesOf(m))
-	m.Properties.To = &l.Address
-	if c.peer.prefersAnonymousLink(l.Address) {
-		return Link{}
-	}
-	return l
-}
-
-// send sends m like [Send], and then gives the outlet back. That takes one round trip if the outlet has the link, and
-// otherwise up to three.
+// send sends m, whose field To is the outlet's address, like [Send].
 //
-// The failure of a link or session from an earlier call may not be about m, as when a queue was deleted and exists again. So
-// send then replaces what has failed, and tries again.
-func (c *Courier) send(ctx context.Context, out *outlet, l Link, m *amqp.Message) (err error) {
-	for {
-		earlier, hadLink, hadSession := err, out.serves(l), out.session != nil
-		err = ctx.Err()
-		if err == nil && !hadLink {
-			attached := c.attachAside(ctx, out, l)
-			select {
-			case err = <-attached:
-			case <-ctx.Done():
-				return afterTry(earlier, ErrNotSent.mark(ctx.Err()))
-			}
+// The end of an older link or session may not be about m, as when a queue was deleted and exists again. So send then tries
+// again on a new one. The same holds for a session that ends without the peer's error: go-amqp frees the channel of a session
+// that the peer has ended before it answers the peer, and that answer ends any session that has just taken the channel.
+func (c *Courier) send(ctx context.Context, out *outlet, m *amqp.Message) (err error) {
+	for range maxTries {
+		l, isOld, errLink := c.linkOf(ctx, out)
+		if l == nil {
+			return afterTry(err, ErrNotSent.mark(errLink))
 		}
-		if err == nil {
-			err = out.send(ctx, m)
+		if errLink == nil {
+			err = afterTry(err, c.sendOn(ctx, out, l, m))
 		} else {
-			err = ErrNotSent.mark(err)
+			err = afterTry(err, ErrNotSent.mark(errLink))
 		}
-		err = afterTry(earlier, err)
-		c.noteFailure(out, err)
-		mayBeOlder := hadLink && !out.works || hadSession && out.session == nil
-		if !mayBeOlder || errors.Is(err, ctx.Err()) || isDone(c.conn.Done()) {
-			c.giveBack(out)
-			return err
+		ended, lostSession := errors.AsType[*amqp.SessionError](err)
+		isUnrelated := isOld && endsLink(err) || lostSession && (l.inherited || ended.RemoteErr == nil)
+		if !isUnrelated || isDone(c.conn.Done()) {
+			break
 		}
 	}
+	return err
 }
 
 // afterTry returns the result err of a try, in the light of the try before it. Either may be nil.
@@ -241,18 +280,21 @@ func afterTry(earlier, err error) error {
 	return err
 }
 
-// send sends m on the outlet's link.
-func (out *outlet) send(ctx context.Context, m *amqp.Message) error {
-	err := Send(ctx, out.sender, m)
+// sendOn sends m once, and notes the end of the link.
+func (c *Courier) sendOn(ctx context.Context, out *outlet, l *ownLink, m *amqp.Message) error {
+	err := Send(ctx, l.sender, m)
 	switch {
-	case err == nil:
-	case errors.Is(err, ErrNotSent) && errors.Is(err, ctx.Err()): // the link has not seen it
-	case out.link.Address == "" && errors.Is(err, ErrReleased): // such a link knows no queue, so a new one would do the same
-	default:
-		out.works = false
-	}
-	if endsLink(err) {
+	case endsLink(err):
+		c.noteFailure(l, err)
 		return outcomeUnknown(err)
+	case errors.Is(err, ErrOutcomeUnknown):
+		// m may still wait for credit, and its repeat would then be a duplicate. A new link prevents that, unless the old one's
+		// end would fail other calls.
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if out.calls == 1 && l.failure == nil {
+			l.failure = err
+		}
 	}
 	return err
 }
@@ -270,40 +312,57 @@ func encodeRecovering(m *amqp.Message) (encoded []byte, err error) {
 	return m.MarshalBinary()
 }
 
-// attachAside calls attach in a goroutine, because go-amqp loses track of a session or link whose call is canceled. If ctx
-// ends before the caller has taken the result, that goroutine gives the outlet back.
-func (c *Courier) attachAside(ctx context.Context, out *outlet, l Link) <-chan error {
-	attached := make(chan error)
-	go func() {
-		err := c.attach(out, l)
-		select {
-		case attached <- err:
-		case <-ctx.Done():
-			c.noteFailure(out, err)
-			c.giveBack(out)
+// linkOf waits for the outlet's link, and returns it with the error of its attach. isOld says that it was attached before
+// the call. If ctx ends first, the link is nil, and the attach goes on, because go-amqp loses track of a session or link whose
+// call is canceled.
+func (c *Courier) linkOf(ctx context.Context, out *outlet) (l *ownLink, isOld bool, err error) {
+	c.mu.Lock()
+	if err := cmp.Or(ctx.Err(), c.life.Err()); err != nil {
+		c.mu.Unlock()
+		return nil, false, err
+	}
+	if last, wanted := out.link, c.linkFor(out.to); !last.serves(wanted) {
+		next := &ownLink{Link: wanted, ready: make(chan struct{})}
+		out.link, out.calls = next, out.calls+1
+		if last != nil && !endsSession(last.failure) {
+			next.session, next.sender, next.inherited = last.session, last.sender, last.session != nil
 		}
-	}()
-	return attached
+		c.goroutines.Go(func() {
+			defer c.giveBack(out)
+			defer close(next.ready)
+			next.errAttach = c.attach(next)
+			c.noteFailure(next, next.errAttach)
+		})
+	}
+	l = out.link
+	isOld = isDone(l.ready)
+	c.mu.Unlock()
+
+	select {
+	case <-l.ready:
+		return l, isOld, l.errAttach
+	case <-ctx.Done():
+		return nil, false, ctx.Err()
+	}
 }
 
-// attach replaces the outlet's link. It waits for the old link's end, because go-amqp frees the handle of a link that the
-// peer closes before it answers the peer. That answer could end the new link, and on Broker-J the connection.
-func (c *Courier) attach(out *outlet, l Link) error {
+// attach replaces the sender that l has inherited, if any. It waits for that sender's end, because go-amqp frees the handle of
+// a link that the peer closes before it answers the peer. That answer could end the new link, and on Broker-J the connection.
+func (c *Courier) attach(l *ownLink) error {
 	options, err := l.SenderOptions()
-	if err == nil && out.session == nil {
+	if err == nil && l.session == nil {
 		c.awaitCleanup()
-		out.session, err = c.conn.NewSession(context.Background(), nil)
+		l.session, err = c.conn.NewSession(context.Background(), nil)
 	}
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), attachLimit)
 	defer cancel()
-	if out.sender != nil {
-		_ = out.sender.Close(ctx) // a link that fails to close has ended already, or ends with the session
+	if l.sender != nil {
+		_ = l.sender.Close(ctx) // a link that fails to close has ended already, or ends with the session
 	}
-	out.sender, err = out.session.NewSender(goamqp.HideDeadline(ctx), l.Address, options)
-	out.link, out.works = l, err == nil
+	l.sender, err = l.session.NewSender(goamqp.HideDeadline(ctx), l.Address, options)
 	return withoutAttachLimit(err)
 }
 
@@ -315,12 +374,19 @@ func withoutAttachLimit(err error) error {
 	return err
 }
 
-// noteFailure forgets the outlet's session if err, which may be nil, says that it has ended.
-func (c *Courier) noteFailure(out *outlet, err error) {
-	if _, isEnded := errors.AsType[*amqp.SessionError](err); isEnded {
-		*out = outlet{}
+// noteFailure makes the next call replace a link, unless err is nil.
+func (c *Courier) noteFailure(l *ownLink, err error) {
+	if endsSession(err) {
 		c.noteSessionEnd()
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l.failure = err
+}
+
+func endsSession(err error) bool {
+	_, ok := errors.AsType[*amqp.SessionError](err)
+	return ok
 }
 
 func (c *Courier) noteSessionEnd() {
@@ -477,11 +543,10 @@ func (r *letterRoute) send(ctx context.Context, head *letterhead, original []byt
 	if err := head.checkSize(len(encoded), len(original)); err != nil {
 		return false, err
 	}
-	m := r.restored(&letter, head.now)
-	l := r.courier.addressed(m, r.link)
-	out, err := r.courier.borrow(ctx, l)
+	out, err := r.courier.borrow(ctx, r.link)
 	if err == nil {
-		err = r.courier.send(ctx, out, l, m)
+		defer r.courier.giveBack(out)
+		err = r.courier.send(ctx, out, r.restored(&letter, head.now))
 	}
 	return hasWideProperties(&raw), failedSend("dead letter", r.to, err)
 }

@@ -52,7 +52,7 @@ func (c *Courier) Reply(ctx context.Context, request View, reply *amqp.Message) 
 	}
 
 	m := request.replyProducer(a).ownReply(reply, correlationID, a.GroupID)
-	l = c.addressed(m, l)
+	m.Properties.To = &l.Address
 	if err := c.makeSafe(m); err != nil {
 		return err
 	}
@@ -106,8 +106,9 @@ func (c *Courier) sendReply(ctx context.Context, to Destination, l Link, m *amqp
 	if err != nil {
 		return failedSend("reply", to, err)
 	}
+	defer c.giveBack(out)
 	try := func(ctx context.Context) (result throttle.Result) {
-		result, err = c.judgeReply(ctx, to, failedSend("reply", to, c.send(ctx, out, l, m)))
+		result, err = c.judgeReply(ctx, to, failedSend("reply", to, c.send(ctx, out, m)))
 		return result
 	}
 	var isStuck bool
@@ -135,7 +136,7 @@ func (c *Courier) judgeReply(ctx context.Context, to Destination, err error) (th
 	case errors.Is(err, ErrReleased) && c.peer.isRabbitMQ(), isMissing(err, to):
 		logDroppedReply(ctx, slog.Default(), &c.peer, to, err)
 		return throttle.Untried, nil
-	case isCondition(err, amqp.ErrCondMessageSizeExceeded):
+	case isCondition(err, amqp.ErrCondMessageSizeExceeded) && !endsLink(err): // another reply can have ended the link
 		return throttle.Untried, unsendable(err)
 	}
 	return throttle.Refused, err

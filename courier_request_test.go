@@ -474,3 +474,42 @@ func TestOneStuckRequesterDoesNotStopTheResponder(t *testing.T) {
 		})
 	}
 }
+
+// Many callers keep each link busy. With more requesters than outlets, none of them may starve.
+func TestConcurrentRepliesShareTheirLinks(t *testing.T) {
+	for _, requesters := range []int{1, 2, maxOutlets, 3 * maxOutlets} {
+		synctest.Test(t, func(t *testing.T) {
+			broker := &amqptest.Broker{Lag: func(string) time.Duration { return time.Second }}
+			c := dialCourier(t, broker.Dial())
+			var callers sync.WaitGroup
+			for caller := range 48 {
+				callers.Go(func() {
+					time.Sleep(time.Duration(caller) * 20 * time.Millisecond)
+					for range 20 {
+						assert.NoError(t, c.Reply(endingIn(t, 8*time.Second), requestFrom(strconv.Itoa(caller%requesters), Queue), &amqp.Message{Value: "a"}))
+					}
+				})
+			}
+			callers.Wait()
+			if requesters <= maxOutlets {
+				assert.Equal(t, requesters, framesNamed(broker, "attach"))
+			}
+		})
+	}
+}
+
+func TestAFullReplyQueueHoldsUpNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker := &amqptest.Broker{Answer: func(a amqptest.Attach) amqptest.Answer { return amqptest.Answer{Blocked: a.Address == "full"} }}
+		c, reply := dialCourier(t, broker.Dial()), &amqp.Message{Value: "a"}
+		var replies sync.WaitGroup
+		for range 2 * maxOutlets {
+			replies.Go(func() {
+				assert.ErrorIs(t, c.Reply(endingIn(t, time.Minute), requestFrom("full", Queue), reply), context.DeadlineExceeded)
+			})
+		}
+		synctest.Wait()
+		assert.NoError(t, c.Reply(endingIn(t, time.Second), requestFrom("other", Queue), reply))
+		replies.Wait()
+	})
+}

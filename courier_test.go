@@ -71,11 +71,14 @@ func TestCourierDeadLetterKeepsAnyBody(t *testing.T) {
 	}
 }
 
-// failingLetters returns a broker that fails each message for the queue dead in one way, for ten minutes.
+// failingLetters returns a broker that fails each message for the queue dead in one way, for nine minutes.
 func failingLetters(t *testing.T, fault string) *amqptest.Broker {
-	end := time.Now().Add(10 * time.Minute)
+	end := time.Now().Add(9 * time.Minute)
 	has := func(f string) bool { return f == fault && time.Now().Before(end) }
-	return &amqptest.Broker{
+	var broker *amqptest.Broker
+	room := time.AfterFunc(time.Until(end), func() { broker.Unblock("dead") })
+	t.Cleanup(func() { room.Stop() })
+	broker = &amqptest.Broker{
 		Product: announcedArtemis,
 		Answer: func(a amqptest.Attach) (answer amqptest.Answer) {
 			if a.Address != "dead" {
@@ -98,6 +101,7 @@ func failingLetters(t *testing.T, fault string) *amqptest.Broker {
 			return amqptest.Accepted()
 		},
 	}
+	return broker
 }
 
 var letterFaults = []string{"missing", "full", "released", "refused"}
