@@ -173,7 +173,10 @@ func (c *connection) Transfer(l *protocol.Link, t protocol.Transfer) {
 		c.control(l, t)
 	case c.socket.manages:
 		c.manage(t)
-	case !l.Detached():
+	case l.Detached():
+	case c.senders[l].queue.kind == service:
+		c.senders[l].ask(t)
+	default:
 		c.senders[l].take(t)
 	}
 }

@@ -28,6 +28,7 @@ type queue struct {
 	receivers []*receiver
 	owners    map[string]*receiver // of the groups
 	lastOf    map[string]*message  // of the groups
+	answers   []answer             // of Artemis's management service
 
 	crowdedSince map[*client]time.Duration
 	queueRecord

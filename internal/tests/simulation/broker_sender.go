@@ -108,6 +108,7 @@ func (s *sender) take(t protocol.Transfer) {
 	a := &arrival{s, t.Delivery, t.Transaction, e, q.now()}
 	e.arrival, e.seen = a, true
 	q.event(e.label, "%s transfers %s to %s%s", s.conn.socket.name, e.label, q.name, within(t.Transaction))
+	q.judgeName(s.conn.socket, q, e.message)
 	switch {
 	case q.deleted && q.quirks.releasesUnroutable, q.kind == direct && len(q.receivers) == 0:
 		a.answer(protocol.State{Outcome: protocol.Released})

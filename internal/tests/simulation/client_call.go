@@ -28,6 +28,9 @@ func (c *client) call(ctx context.Context, plan callPlan) {
 	c.locked(func() {
 		c.upset(c.now())
 		c.openCalls[k] = true
+		for _, m := range plan.messages {
+			m.calledAt = k.began
+		}
 		c.event(first.label, "%s calls %s for %d messages from %s on, with a deadline of %v", c.name, plan.method, len(plan.messages), first.label, plan.deadline)
 	})
 	switch plan.method {

@@ -37,6 +37,7 @@ const (
 	fullQueueFailsTransact   exception = "docs/troubleshooting.md: The Client ends a transaction if a destination accepts nothing for 5 s"
 	transactionFillsQueue    exception = "docs/troubleshooting.md: Uncommitted messages can fill a small queue"
 	attachTimesOut           exception = "conn.go: the peer did not answer the attach"
+	refusalOutlastsFailure   exception = "docs/brokers/artemis.md: Only names that it has already refused stay refused"
 
 	// Rule 4.
 	brokerHasNoGroups     exception = "docs/groups.md: The broker must also keep each group with one consumer"
@@ -60,6 +61,9 @@ const (
 	lookUpIsRefused   exception = "client_safetycopy.go: refuse a look-up to a user who may not configure the source"
 	lastCopyIsUnheard exception = "client_consume.go: a process whose death the broker has not noticed yet"
 	copyIsSentAgain   exception = "client_deadletter.go: It sends again if that copy has failed, or if the broker has answered a later message"
+
+	// Rule 9.
+	failedQuestionLoses exception = "docs/brokers/artemis.md: The name is wrong, and a question has failed"
 )
 
 // allows returns applies, and notes an exception that applies.

@@ -35,7 +35,7 @@ func TestExceptionsAreDocumented(t *testing.T) {
 }
 
 func TestExceptionsAreNarrow(t *testing.T) {
-	all, names := slices.Concat(verdictCases(), onceCases(), healthyCases(), orderCases(), endCases(), copyCases()), exceptionNames(t)
+	all, names := slices.Concat(verdictCases(), onceCases(), healthyCases(), orderCases(), endCases(), copyCases(), nameCases()), exceptionNames(t)
 	untested := maps.Clone(names)
 	for _, c := range all {
 		delete(untested, c.exception)

@@ -2,7 +2,7 @@ package simulation
 
 import "fmt"
 
-// A rule is one of the eight things that the judge checks. Each has one or more files judge_*.go.
+// A rule is one of the nine things that the judge checks. Each has one or more files judge_*.go.
 type rule string
 
 const (
@@ -14,6 +14,7 @@ const (
 	copiesAreRight  rule = "6 (a message that the broker would delete has one safety copy)"
 	retriesAreRight rule = "7 (retries keep to their waits and to Attempts, and are counted)"
 	hooksAreRight   rule = "8 (a hook sees each operation once, and changes only the trace)"
+	namesAreChecked rule = "9 (no message goes to a name that Artemis refuses)"
 )
 
 // A finding is a breach of a rule.

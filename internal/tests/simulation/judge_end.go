@@ -181,6 +181,11 @@ func (w *world) judgeRest() {
 		if n := c.protocol.IdleSessions() - min(c.replyLinks, maxIdleSessions); n > 0 && (c.hadLink || n > 1) && !w.allows(closedSenderKeepsSession, n <= c.closedSenders()) {
 			w.fail(workEnds, nil, "%s has left %d sessions without a link open", c.socket.name, n)
 		}
+		for _, s := range c.senders {
+			if s.queue.kind == service {
+				w.fail(workEnds, nil, "%s has left its link to the management service open", c.socket.name)
+			}
+		}
 		for _, r := range c.receivers {
 			if r.queue.kind != temporary && (r.job == nil || r.job.returned) {
 				w.fail(workEnds, nil, "%s still receives from %s for a call that has returned", c.socket.name, r.queue.name)

@@ -12,10 +12,12 @@ import (
 // judgeGivenUp checks that a message was rejected or became a dead letter by a fault of its own.
 func (w *world) judgeGivenUp(j *job, m *message) {
 	wasCrowded := func(o *message) bool { return w.wasCrowded(o, j.client, m.firstDeliveredAt) }
+	isMisnamed := func(o *message) bool { return j.client.mayRefuse(o, m.firstDeliveredAt) }
 	switch {
 	case m.doomed:
 	case w.allows(scheduleIsGivenUp, hasSchedule(m.outputs) && (len(m.splitFor) > 0 || m.missedCommits > m.missedDeadLetters)):
 	case m.to.attempts > 0 && slices.ContainsFunc(m.outputs, (*message).isUnwanted):
+	case m.to.attempts > 0 && slices.ContainsFunc(m.outputs, isMisnamed):
 	case w.allows(othersTakeRoom, m.to.attempts > 0 && slices.ContainsFunc(m.outputs, wasCrowded)):
 	default:
 		w.fail(healthyIsKept, m, "%s is given up after %d failures of its handler, and the broker has refused none of its outputs", m.label, m.failed)
@@ -33,6 +35,7 @@ func (w *world) judgeFailedCall(k *call) {
 	c := k.client
 	hasCause := func(m *message) bool { return m.isUnwanted() || m.scheduled || m.bounced || m.to.kind == direct }
 	lackedRoom := func(m *message) bool { return w.wasBlocked(m, k) || w.wasCrowded(m, c, k.began) }
+	isMisnamed := func(m *message) bool { return c.mayRefuse(m, k.began) }
 	bytes, unseen := map[*queuePlan]int{}, true // by destination
 	for _, m := range k.messages {
 		bytes[m.to], unseen = bytes[m.to]+m.size+overhead, unseen && !m.seen
@@ -41,6 +44,7 @@ func (w *world) judgeFailedCall(k *call) {
 	switch {
 	case k.expired, c.stopping, c.disturbedUntil >= k.began, c.socket.far.awaitsDetach():
 	case slices.ContainsFunc(k.messages, hasCause):
+	case isRefusal(k.err.Error()) && slices.ContainsFunc(k.messages, isMisnamed):
 	case k.method == transact && !w.quirks.keepsTransactions():
 	case w.allows(transactionFillsQueue, k.method == transact && w.quirks.countsUncommitted && overfills):
 	case w.allows(fullQueueFailsTransact, k.method == transact && slices.ContainsFunc(k.messages, lackedRoom)):

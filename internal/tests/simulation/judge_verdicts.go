@@ -37,6 +37,7 @@ func (w *world) judgeCall(k *call) {
 		w.fail(verdictsAreTrue, first, "%s tells of a refusal that the broker has not given: %v", k.method, k.err)
 	}
 	if k.err != nil {
+		k.client.noteError(k.err.Error())
 		w.judgeFailedCall(k)
 	}
 }

@@ -74,6 +74,10 @@ type quirks struct {
 	// (TestClientReportsPartlyRefusedMessage; Dispatch).
 	rejectsPartly bool
 
+	// It drops a message for the bare name of a queue whose address has another name, and only its management service
+	// shows that (TestMoveToAQueueOnAnotherAddress).
+	routesByAddress bool
+
 	whenFull whenFull
 
 	// It has no coordinator (TestTxUnsupported).
@@ -130,7 +134,7 @@ func (h quirks) keepsTransactions() bool { return !h.lacksTransactions && !h.ign
 func artemis() quirks {
 	return quirks{name: "Artemis", product: "apache-activemq-artemis", version: "2.57.0", sessions: 65536, whenFull: withholdsCredit,
 		uniqueIDs: true, selects: true, assignsGroups: true, ignoresEmptyDrain: true, rollsBackLate: true, countsUncommitted: true,
-		countsSomeLosses: true, defaultLimit: 10}
+		countsSomeLosses: true, defaultLimit: 10, routesByAddress: true}
 }
 
 func classic() quirks {

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"time"
 )
@@ -22,6 +23,25 @@ type scenario struct {
 	clients       []*clientPlan
 	faults        []fault
 	messages      []*message // all of them, with their outputs
+
+	// These are for Artemis's management service.
+	lateness   lateness
+	misnamed   *queuePlan // its name reaches no queue until an operator repairs it; nil for none
+	repairedAt time.Duration
+}
+
+// A lateness delays the answers of Artemis's management service to the requests that arrive between two times.
+type lateness struct{ from, until, delay time.Duration }
+
+// never is the end of a lateness that lasts, or the delay of an answer that is lost.
+const never time.Duration = math.MaxInt64
+
+// at returns the delay of the answer to a request that arrives at a time.
+func (l lateness) at(now time.Duration) time.Duration {
+	if now < l.from || now >= l.until {
+		return 0
+	}
+	return l.delay
 }
 
 // A managerPlan says until when RabbitMQ's management node refuses or ignores each request.
@@ -49,6 +69,7 @@ const (
 	topic     queueKind = "topic"     // has one subscriber
 	crowded   queueKind = "crowded"   // a topic with a second subscriber, whose queue is full
 	temporary queueKind = "temporary" // is made for a Client's replies
+	service   queueKind = "service"   // answers the questions about names on Artemis
 
 	// These never take a message.
 	full       queueKind = "full"
@@ -67,6 +88,9 @@ const (
 	deadLetters  = "dead"
 	namedReplies = "replies"
 )
+
+// serviceAddress is the address of Artemis's management service.
+const serviceAddress = "activemq.management"
 
 // safetySuffix names the safety queue of an input on RabbitMQ.
 const safetySuffix = ".amqpjms-dead"
@@ -251,7 +275,12 @@ func (s *scenario) String() string {
 			fmt.Fprintf(&b, "queue %s: backlog %d, limit %d, transacted %t, Attempts %d, DeadLetter %t, keeps rejected %t\n", q.name, len(q.backlog), q.limit, q.transacted, q.attempts, q.deadLetter, q.keepsRejected)
 		} else if q.kind == small {
 			fmt.Fprintf(&b, "queue %s: limit %d, emptied by one message in %v\n", q.name, q.limit, q.pace)
+		} else if q.name == serviceAddress {
+			fmt.Fprintf(&b, "%s is of the kind %s, and answers %v late from %v until %v\n", q.name, q.kind, s.lateness.delay, s.lateness.from, s.lateness.until)
 		}
+	}
+	if s.misnamed != nil {
+		fmt.Fprintf(&b, "the name %s is wrong until %v\n", s.misnamed.name, s.repairedAt)
 	}
 	for _, c := range s.clients {
 		fmt.Fprintf(&b, "%s starts at %v and %s (%v): ClientID %q, MaxSessions %d, Observe %t, %d calls that send\n", c.name, c.start, c.ending, c.stop, c.id, c.maxSessions, c.hook != nil, len(c.calls))

@@ -51,6 +51,7 @@ func choose(seed int) *scenario {
 	c.chooseLateFailures()
 	c.chooseStopCues()
 	c.chooseVisitor()
+	c.chooseService()
 	return &c.scenario
 }
 

@@ -72,7 +72,8 @@ func format(events []event) string {
 	return b.String()
 }
 
-// A logTracer adds a Client's log to the trace, without the failures that the scenario has planned.
+// A logTracer adds a Client's log to the trace, without the failures that the scenario has planned. The judge also learns
+// from it of refused names and failed questions.
 type logTracer struct{ client *client }
 
 func (logTracer) Enabled(context.Context, slog.Level) bool { return true }
@@ -87,7 +88,13 @@ func (l logTracer) Handle(_ context.Context, r slog.Record) error {
 		}
 	}
 	if c := l.client; why != planned && why != poisoned && !strings.Contains(r.Message, "ClientOptions.Observe has failed") {
-		c.locked(func() { c.event("", "%s logs %q %s", c.name, r.Message, why) })
+		c.locked(func() {
+			c.event("", "%s logs %q %s", c.name, r.Message, why)
+			c.noteError(why)
+			if strings.Contains(r.Message, "cannot ask Artemis's management") {
+				c.judgeFailedQuestion(why)
+			}
+		})
 	}
 	return nil
 }

@@ -41,7 +41,10 @@ func run(s *scenario, verbose bool) *world {
 	for _, plan := range s.clients {
 		w.clients = append(w.clients, w.newClient(plan))
 	}
-	w.upset(s.manager.until)
+	w.upset(max(s.manager.until, s.repairedAt))
+	if s.lateness.until != never {
+		w.upset(s.lateness.until)
+	}
 	w.awaitWork()
 	for _, c := range w.clients {
 		c.faults = nil
