@@ -25,6 +25,21 @@ func (c *chooser) chooseService() {
 	}
 	if used := c.usedQueues(); len(used) > 0 && !c.oneIn(4) {
 		c.misnamed, c.repairedAt = pick(c.dice, used...), c.within(c.span)+c.during(time.Second, 2*time.Minute)
+		c.chooseFailover()
+	}
+}
+
+// chooseFailover cuts connections just when the service becomes late, as a failover to a busy backup does. A refusal must
+// then outlast both the connection and the failed question. Other faults would rarely come at that time.
+func (c *chooser) chooseFailover() {
+	if c.lateness.from == 0 || c.oneIn(3) {
+		return
+	}
+	c.repairedAt = max(c.repairedAt, c.lateness.until)
+	for _, p := range c.clients {
+		if p.ending == stays {
+			c.faults = append(c.faults, fault{kind: cut, client: p, at: c.lateness.from})
+		}
 	}
 }
 
