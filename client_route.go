@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -62,6 +63,10 @@ func (s *sender) awaitRoute(ctx context.Context, isReply bool) error {
 	}
 	answer, ended := s.conn.routes.begin(s.to)
 	if ended != nil {
+		if s.txSlot == 0 && !s.link.HasSession() { // no question could borrow it; a transaction has holdLiveSender
+			s.conn.dropSender(s)
+			return errLinkEnded
+		}
 		select {
 		case s.asks <- struct{}{}:
 		default:
@@ -157,7 +162,7 @@ func (r *routeChecks) restart(earlier *routeChecks) {
 	r.hasAnswered.Store(earlier.hasAnswered.Load())
 }
 
-// askInTurn asks all waiting questions, on a session that must last until it returns. ctx limits only the wait for its turn.
+// askInTurn asks all waiting questions, on a session that lasts at least as long as ctx. ctx limits only the wait for its turn.
 func (k *connection) askInTurn(ctx context.Context, session *amqp.Session) {
 	r := &k.routes
 	select {
@@ -175,7 +180,7 @@ func (k *connection) askInTurn(ctx context.Context, session *amqp.Session) {
 	if err == nil {
 		err = m.answer(r.waiting()...)
 	}
-	if err == nil {
+	if err == nil || ctx.Err() != nil && errors.As(err, new(*amqp.SessionError)) { // the lender has left, so the next turn asks
 		return
 	}
 	pause, level := r.fail(err), slog.LevelInfo

@@ -1,0 +1,76 @@
+package clienttest
+
+import (
+	"net"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/amqpjms/amqpjms"
+	"github.com/stretchr/testify/require"
+)
+
+// A refused name sends nothing on its link, so no transfer shows that the broker has ended that link's session.
+func TestQuestionDoesNotBorrowAnEndedSession(t *testing.T) {
+	withRigs(t, map[string]string{"the repaired name works": "app.dead", "another wrong name is refused": "app.other"}, func(t *testing.T, g *rig, queue string) {
+		change := g.manage(misplacedQueue())
+		socket := new(endingConn)
+		g.wrapSockets(func(conn net.Conn) net.Conn {
+			socket.Conn = conn
+			return socket
+		})
+		g.dial()
+		require.ErrorContains(t, g.forwardTo("app.dead"), `name it "app::app.dead"`)
+		time.Sleep(time.Second)
+		socket.endFirstSession()
+		change(resources{"queue.app.dead": `["app.dead"]`, "queue.app.other": `["app"]`, "address.app.other": `[[]]`})
+		time.Sleep(time.Second)
+
+		errRepaired := g.forwardTo("app.dead")
+		if queue == "app.dead" {
+			require.NoError(t, errRepaired)
+		} else {
+			require.ErrorContains(t, g.forwardTo(queue), `name it "app::app.other"`)
+		}
+		require.Zero(t, g.Status().Reconnects)
+	})
+}
+
+// The question about the letter's source borrows the consumer's session, which ends before the answer comes.
+func TestStopOfAConsumerLeavesOtherMessagesChecked(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.manage(misplacedQueue())
+		delay := g.delayAnswers()
+		g.dial()
+		require.NoError(t, g.forwardTo("dead"))
+		delay.Store(int64(5 * time.Second))
+		g.publish("q", "x")
+		done := inBackground(func() error {
+			o := &amqpjms.ConsumeOptions{DeadLetter: amqpjms.Queue.Named("dead"), Grace: time.Second}
+			return g.Consume(g.within(time.Second), fromQueue("q"), o, givingUp)
+		})
+		errSend := g.forwardTo("app.dead")
+		require.Error(t, <-done)
+		require.ErrorContains(t, errSend, `name it "app::app.dead"`)
+	})
+}
+
+// An endingConn makes the broker end a session. It sends an end in the Client's name, and then hides the Client's own.
+type endingConn struct {
+	net.Conn
+	hides atomic.Bool
+}
+
+const endOfFirstSession = "\x00\x00\x00\x0c\x02\x00\x00\x00\x00\x53\x17\x45"
+
+func (c *endingConn) endFirstSession() {
+	c.hides.Store(true)
+	must(c.Conn.Write([]byte(endOfFirstSession)))
+}
+
+func (c *endingConn) Write(b []byte) (int, error) {
+	if string(b) == endOfFirstSession && c.hides.Swap(false) {
+		return len(b), nil
+	}
+	return c.Conn.Write(b)
+}
