@@ -192,6 +192,12 @@ func (l *peerLog) contains(text string) bool {
 	return bytes.Contains(l.text.Bytes(), []byte(text))
 }
 
+func (l *peerLog) count(text string) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return bytes.Count(l.text.Bytes(), []byte(text))
+}
+
 // tail returns the end of the log.
 func (l *peerLog) tail() string {
 	l.mu.Lock()

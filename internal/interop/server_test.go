@@ -118,9 +118,15 @@ func embedded(t testing.TB, class string, options ...string) *server {
 
 // embeddedAt is like embedded, for a broker whose port another must know in advance.
 func embeddedAt(port, class string, options ...string) *server {
+	return embeddedWith(nil, port, class, options...)
+}
+
+// embeddedWith is like embeddedAt, and also takes options for the JVM.
+func embeddedWith(jvmOptions []string, port, class string, options ...string) *server {
 	return &server{hostPort: "127.0.0.1:" + port, launch: func(t testing.TB) *peer {
 		t.Helper()
 		cmd := java(class, append([]string{port}, options...)...)
+		cmd.Args = slices.Insert(cmd.Args, 1, jvmOptions...)
 		_, err := cmd.StdinPipe() // it runs until standard input closes
 		require.NoError(t, err)
 		p := startPeer(t, class, cmd)
