@@ -21,10 +21,15 @@ func TestClusterBackup(t *testing.T) {
 	primary, backup := c.servers[0], c.servers[1]
 	withoutFollow := dialService(t, c.url(0), amqpjms.ClientOptions{})
 	withBothURLs := dialService(t, c.url(0), amqpjms.ClientOptions{Failover: []string{c.url(1)}})
+	admin := administerArtemis(t, c.dial(t, primary.hostPort))
+	early, earlyInFull := admin.misplaceQueue("early")
+	late, lateInFull := admin.misplaceQueue("late")
+	withBothURLs.requireRefused(t, early, earlyInFull)
 
 	ledgerAcrossFailover(t, c, "classic")
 
 	awaitMove(t, withBothURLs.Client, primary)
+	withBothURLs.requireRefused(t, late, lateInFull) // so the ledger's Clients have had their names checked on both brokers
 	withoutFollow.awaitLog(t, "Follow")
 	withoutFollow.awaitLog(t, backup.hostPort)
 	status := withoutFollow.Status()
