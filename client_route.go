@@ -130,7 +130,7 @@ func (r *routeChecks) fail(err error) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.pause = min(max(2*r.pause, 10*time.Second), time.Hour)
-	if isForbidden(err) { // the broker may audit each refusal
+	if mayNotAsk(err) { // the broker may audit each refusal
 		r.pause = time.Hour
 	}
 	r.resumesAt = time.Now().Add(r.pause)
@@ -139,6 +139,12 @@ func (r *routeChecks) fail(err error) time.Duration {
 	}
 	clear(r.questions)
 	return r.pause
+}
+
+// mayNotAsk reports whether a question has failed for lack of a permission. Artemis refuses a reply queue as an internal error,
+// and without the permission manage, it reports only the NullPointerException that its refusal causes.
+func mayNotAsk(err error) bool {
+	return isForbidden(err) || strings.Contains(err.Error(), "does not have permission") || strings.Contains(err.Error(), "markAsRollbackOnly")
 }
 
 func isRightName(_ Destination, answer route) bool { return answer.fault == "" }
@@ -184,7 +190,7 @@ func (k *connection) askInTurn(ctx context.Context, session *amqp.Session) {
 		return
 	}
 	pause, level := r.fail(err), slog.LevelInfo
-	if k.lost() || isForbidden(err) || isCondition(err, amqp.ErrCondNotImplemented) { // the last is from amqpjmstest
+	if k.lost() || mayNotAsk(err) || isCondition(err, amqp.ErrCondNotImplemented) { // the last is from amqpjmstest
 		level = slog.LevelDebug
 	}
 	k.log.Log(k.ctx, level, "amqpjms: cannot ask Artemis's management, so messages go without a check of their queue's name for a while",
