@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
@@ -245,6 +246,43 @@ func TestStopThatOverrunsGraceDoesNotWaitForItsHandler(t *testing.T) {
 		})
 		require.ErrorIs(t, err, amqpjms.ErrGraceOverrun)
 		require.NotContains(t, g.logs.String(), "attaching again")
+	})
+}
+
+// A new goroutine would have to grow its stack for each message of a consumer that keeps up.
+func TestSingleDeliveriesShareAGoroutine(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		goroutines := make(chan string, 20)
+		g.serve("q", &amqpjms.ConsumeOptions{Handlers: 4}, func(context.Context, amqpjms.View) error {
+			goroutines <- strings.Fields(string(debug.Stack()))[1]
+			return nil
+		})
+		seen := map[string]bool{}
+		for range cap(goroutines) {
+			g.publish("q", "order")
+			time.Sleep(time.Second)
+			seen[<-goroutines] = true
+		}
+		require.Len(t, seen, 1)
+	})
+}
+
+func TestIdleGoroutinesDoNotOverrunGrace(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", "quick", "quick", "quick", "hangs")
+		returned := make(chan struct{})
+		defer close(returned)
+		o := &amqpjms.ConsumeOptions{Handlers: 4, Grace: time.Second}
+		err := g.Consume(g.within(time.Minute), fromQueue("q"), o, func(_ context.Context, v amqpjms.View) error {
+			time.Sleep(time.Second)
+			if textIn(v) == "hangs" {
+				<-returned
+			}
+			return nil
+		})
+		require.ErrorContains(t, err, "handlers still running after the grace of 1s: 1")
 	})
 }
 
