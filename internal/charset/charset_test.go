@@ -116,3 +116,22 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+// The search for a fault must agree with utf8.Valid, for every short text of the bytes at its limits.
+func TestJoinSurrogatesRepairsOnlyItsOwnFaults(t *testing.T) {
+	const pair, emoji = "\xed\xa0\xbd\xed\xb8\x80", "😀"
+	pieces := []string{"a", "한", "\ud7ff", pair, modifiedNull, "\xed", "\x9f", "\xff"}
+	var try func(text string, more int)
+	try = func(text string, more int) {
+		want := strings.NewReplacer(pair, emoji, modifiedNull, "\x00").Replace(text)
+		joined, ok := JoinSurrogates([]byte(text))
+		require.Equal(t, want != text && utf8.ValidString(want), ok, "%q", text)
+		if ok {
+			require.Equal(t, want, string(joined))
+		}
+		for i := 0; more > 0 && i < len(pieces); i++ {
+			try(text+pieces[i], more-1)
+		}
+	}
+	try("", 4)
+}
