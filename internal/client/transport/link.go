@@ -52,8 +52,8 @@ func (c *Conn) attach(f *frame) {
 		receives: f.flag(attachRole), sendMode: f.number(attachSendMode, modeMixed), sealed: s.sealed,
 	}
 	l.name = l.alias
-	if i := strings.LastIndexByte(l.alias, 0); i >= 0 {
-		l.name = l.alias[:i]
+	if name, _, isAlias := strings.CutLast(l.alias, "\x00"); isAlias {
+		l.name = name
 		f.set(attachName, wire.AppendString(nil, l.name))
 	}
 	_, source := f.composite(attachSource)
