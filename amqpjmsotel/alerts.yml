@@ -39,9 +39,10 @@ groups:
             The Client recovers by itself once the cause is gone, unless its login was refused.
 
       # This alert gives way up to a minute after ServiceUnhealthy fires, so that an outage raises only one of them.
+      # increase needs two samples, and a pushed one can arrive late, so its range is longer than two minutes.
       # If a message's attempts are more than a minute apart, widen the range to match your Backoff.
       - alert: MessageIsStuck
-        expr: increase(amqpjms_consumer_stuck_total[2m]) > 0 unless on (job, instance) max_over_time(amqpjms_client_healthy[4m]) == 0
+        expr: increase(amqpjms_consumer_stuck_total[150s]) > 0 unless on (job, instance) max_over_time(amqpjms_client_healthy[4m]) == 0
         for: 3m
         annotations:
           summary: >-
@@ -64,7 +65,7 @@ groups:
       # The second part is for a service that sends rarely, but at least every four minutes.
       - alert: SendsFailOrWait
         expr: |
-          increase(amqpjms_client_not_sent_total[2m]) + increase(amqpjms_client_outcome_unknown_total[2m]) > 0
+          increase(amqpjms_client_not_sent_total[150s]) + increase(amqpjms_client_outcome_unknown_total[150s]) > 0
           or increase(amqpjms_client_not_sent_total[5m]) + increase(amqpjms_client_outcome_unknown_total[5m]) > 0
             and increase(amqpjms_client_not_sent_total[5m] offset 5m) + increase(amqpjms_client_outcome_unknown_total[5m] offset 5m) > 0
             unless increase(amqpjms_client_sent_total[5m]) > 0

@@ -16,6 +16,17 @@ tests:
         expr: min by (alertname) (min_over_time(timestamp(ALERTS{alertstate="firing"})[1h:1m])) / 60
         eval_time: 60m
         exp_samples: [{labels: '{alertname="ServiceUnhealthy"}', value: 13}]
+  - name: a message is stuck and some sends fail, while the newest sample can be 70 s old
+    interval: 70s
+    input_series:
+      - {series: 'amqpjms_consumer_stuck_total{job="billing", instance="a"}', values: 0+7x60}
+      - {series: 'amqpjms_client_sent_total{job="billing", instance="a"}', values: 0+70x60}
+      - {series: 'amqpjms_client_not_sent_total{job="billing", instance="a"}', values: 0+70x60}
+      - {series: 'amqpjms_client_outcome_unknown_total{job="billing", instance="a"}', values: 0x60}
+    promql_expr_test:
+      - expr: sum by (alertname) (count_over_time(ALERTS{alertstate="firing"}[29m30s]))
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MessageIsStuck"}', value: 30}, {labels: '{alertname="SendsFailOrWait"}', value: 30}]
   - name: a replica is down
     interval: 1m
     input_series:
