@@ -75,3 +75,15 @@ groups:
           summary: >-
             The sends of {{ $labels.job }} keep failing or waiting. Check the broker for a queue that is full, missing or forbidden.
             A send also fails if its context ends too early.
+
+      # Replicas that push their metrics without an instance write to the same series, so its counters keep falling.
+      - alert: ReplicasShareMetrics
+        expr: |
+          count by (job) (
+            resets(amqpjms_client_sent_total{instance=""}[5m]) > 1 or resets(amqpjms_consumer_handled_total{instance=""}[5m]) > 1
+          ) and on (job) amqpjms_client_healthy
+        for: 15m
+        annotations:
+          summary: >-
+            Several processes of {{ $labels.job }} overwrite each other's metrics, so the other alerts can miss an outage.
+            Give each its own service.instance.id, for example in OTEL_RESOURCE_ATTRIBUTES.

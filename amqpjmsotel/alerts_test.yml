@@ -27,6 +27,12 @@ tests:
       - expr: sum by (alertname) (count_over_time(ALERTS{alertstate="firing"}[29m30s]))
         eval_time: 60m
         exp_samples: [{labels: '{alertname="MessageIsStuck"}', value: 30}, {labels: '{alertname="SendsFailOrWait"}', value: 30}]
+  - name: two replicas push to the same series, and one of them is cut off
+    interval: 30s
+    input_series:
+      - {series: 'amqpjms_client_healthy{job="billing"}', values: 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1x80}
+      - {series: 'amqpjms_client_sent_total{job="billing"}', values: 9 0 9 0 9 0 9 0 9 0 9 0 9 0 9 0 9 0 9 0 9 0 9 0 9 0 9 0 9 0 9 0 9 0 9 0 9 0 9 0 9 0 9x80}
+    promql_expr_test: [{<<: *starts, exp_samples: [{labels: '{alertname="ReplicasShareMetrics"}', value: 17}]}]
   - name: a replica is down
     interval: 1m
     input_series:
@@ -219,6 +225,12 @@ tests:
       - {series: 'process_start_time_seconds{job="billing", instance="a"}', values: 0x9 1x2 2x2 3x44}
       - {series: 'amqpjms_client_expected{job="billing", instance="a"}', values: 1x60}
       - {series: 'amqpjms_client_healthy{job="billing", instance="a", server_port="5672"}', values: 1x60}
+    promql_expr_test: [{<<: *starts, exp_samples: []}]
+  - name: a deploy, its rollback and another deploy of a single replica that pushes without an instance
+    interval: 30s
+    input_series:
+      - {series: 'amqpjms_client_healthy{job="billing"}', values: 1x120}
+      - {series: 'amqpjms_client_sent_total{job="billing"}', values: 900x19 0 900 1+1x7 0 9 1+1x7 0 9 1+1x80}
     promql_expr_test: [{<<: *starts, exp_samples: []}]
   - name: scaling up, and then down to no replica
     interval: 1m
