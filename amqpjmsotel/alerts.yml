@@ -49,13 +49,16 @@ groups:
             A message{{ with $labels.messaging_destination_name }} from {{ . }}{{ end }} keeps failing in {{ $labels.job }}, and its group waits behind it.
             The log has its id and the error. Fix the cause, or let the handler give up on it with Permanent or Attempts.
 
-      # increase misses the letters that a process makes before its first scrape, so the rest compares with the last known count.
+      # increase misses the letters that a process makes before its first scrape, so the second part compares with the last known count.
+      # A new process can reach the same count as the old one, so the third part takes all its letters as new.
       - alert: NewDeadLetters
         expr: |
           increase(amqpjms_consumer_given_up_total[10m]) > 0
           or last_over_time(amqpjms_consumer_given_up_total[10m]) > 0
             unless last_over_time(amqpjms_consumer_given_up_total[10m])
               == last_over_time(amqpjms_consumer_given_up_total[1d] offset 10m)
+          or amqpjms_consumer_given_up_total > 0
+            and on (job, instance) process_start_time_seconds != last_over_time(process_start_time_seconds[1d] offset 10m)
         annotations:
           summary: >-
             {{ $labels.job }} has given up on messages{{ with $labels.messaging_destination_name }} from {{ . }}{{ end }}.

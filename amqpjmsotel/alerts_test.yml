@@ -173,6 +173,15 @@ tests:
     input_series:
       - {series: 'amqpjms_consumer_given_up_total{job="billing", instance="a", server_port="5672"}', values: 1x29 0 1x29}
     promql_expr_test: [{expr: *letters, eval_time: 32m, exp_samples: [{labels: '{}', value: 1}]}]
+  - name: the same, before the new process's first scrape
+    interval: 1m
+    input_series:
+      - {series: 'process_start_time_seconds{job="billing", instance="a"}', values: 0x29 1800x30}
+      - {series: 'amqpjms_consumer_given_up_total{job="billing", instance="a", server_port="5672"}', values: 1x60}
+    promql_expr_test:
+      - {expr: *letters, eval_time: 29m, exp_samples: []}
+      - {expr: *letters, eval_time: 30m, exp_samples: [{labels: '{}', value: 1}]}
+      - {expr: *letters, eval_time: 41m, exp_samples: []}
   - name: a full queue on Classic
     interval: 1m
     input_series:
@@ -349,16 +358,19 @@ tests:
     interval: 1m
     input_series:
       - {series: 'amqpjms_consumer_given_up_total{job="billing", instance="a", server_port="5672"}', values: 0 3x18 stale 3x39}
+      - {series: 'process_start_time_seconds{job="billing", instance="a"}', values: 0x19 stale 0x39}
     promql_expr_test: &later [{expr: 'count_over_time(ALERTS[45m])', eval_time: 60m, exp_samples: []}]
   - name: nor do 15 minutes without a scrape
     interval: 1m
     input_series:
       - {series: 'amqpjms_consumer_given_up_total{job="billing", instance="a", server_port="5672"}', values: 0 3x18 stale _x14 3x25}
+      - {series: 'process_start_time_seconds{job="billing", instance="a"}', values: 0x19 stale _x14 0x25}
     promql_expr_test: *later
   - name: nor does a restart
     interval: 1m
     input_series:
       - {series: 'amqpjms_consumer_given_up_total{job="billing", instance="a", server_port="5672"}', values: 0 3x18 stale 0x39}
+      - {series: 'process_start_time_seconds{job="billing", instance="a"}', values: 0x19 stale 1200x39}
     promql_expr_test: *later
 
   # Incidents that only the broker's metrics or the log show
