@@ -12,6 +12,7 @@ groups:
           summary: >-
             {{ $labels.job }} has restarted more than three times in 15 minutes. Read its log.
             If a release makes it crash, roll back at once, because the broker can turn good messages into dead letters.
+            This alert can last 15 minutes beyond the last restart, so the log says sooner whether a rollback has worked.
 
       # A pushed sample stays visible after its process has ended, so only a recent one counts.
       # "max without" gives both causes the same labels, so that a change of the cause does not restart the three minutes.
@@ -62,7 +63,7 @@ groups:
         annotations:
           summary: >-
             {{ $labels.job }} has given up on messages{{ with $labels.messaging_destination_name }} from {{ . }}{{ end }}.
-            Read their reasons with "jmswire dead list", fix the cause, and replay them.
+            Run "jmswire dead list" on the dead-letter queue to read their reasons, fix the cause, and replay them.
 
       # Classic takes a message for a full queue and withholds the outcome, so there such a send counts only as unknown.
       # The second part is for a service that sends rarely, but at least every four minutes.

@@ -150,7 +150,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: billing, messaging_destination_name: orders}
             exp_annotations:
-              summary: billing has given up on messages from orders. Read their reasons with "jmswire dead list", fix the cause, and replay them.
+              summary: billing has given up on messages from orders. Run "jmswire dead list" on the dead-letter queue to read their reasons, fix the cause, and replay them.
   - name: a letter in a job that is scraped only once
     interval: 1m
     input_series:
