@@ -104,6 +104,28 @@ func TestPreSettledStopLeavesArtemisItsCredit(t *testing.T) {
 	}
 }
 
+// Over a slow network, the messages that the broker has already forgotten take long to arrive.
+func TestPreSettledStopWaitsWhileMessagesKeepArriving(t *testing.T) {
+	withScriptedPeer(t, func(t *testing.T, p *scriptedPeer) {
+		p.product = namedArtemis
+		p.dial()
+		ctx, stop := context.WithCancel(p.ctx)
+		handled := 0
+		done := inBackground(func() error {
+			return p.Consume(ctx, preSettledQueue(), &amqpjms.ConsumeOptions{Held: 64}, func(context.Context, amqpjms.View) error { handled++; return nil })
+		})
+		stop()
+		for id := range uint32(10) {
+			time.Sleep(time.Second)
+			p.say(0, hexTransfer(id, hexTrue)+hexText("x"))
+		}
+		began := time.Now()
+		require.NoError(t, <-done)
+		require.Equal(t, 10, handled)
+		require.Equal(t, 5*time.Second, time.Since(began), "the peer does not answer the drain")
+	})
+}
+
 // Classic reserves too many messages after two top-ups in a row, which can reorder a group when the link ends.
 func TestCreditForGroupsIsNotToppedUpTwiceInARowOnClassic(t *testing.T) {
 	withScriptedPeer(t, func(t *testing.T, p *scriptedPeer) {
