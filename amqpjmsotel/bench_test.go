@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -37,14 +38,70 @@ func BenchmarkModule(b *testing.B) {
 	})
 	b.Run("Send/lib=go-amqp-SDK", sendWithGoAMQP)
 	withEachProvider(b, "Consume", func(b *testing.B, client *amqpjms.Client) {
-		inBacklogs(b, client, func(n int) {
-			require.NoError(b, client.Consume(b.Context(), from("orders"), &amqpjms.ConsumeOptions{Limit: n}, func(_ context.Context, v amqpjms.View) error {
-				_, _, err := v.Parts() // because go-amqp decodes the whole message
-				return err
-			}))
-		})
+		inBacklogs(b, client, func(n int) { consumeWithClient(b, client, n, func() {}) })
 	})
-	b.Run("Consume/lib=go-amqp-SDK", consumeWithGoAMQP)
+	b.Run("Consume/lib=go-amqp-SDK", func(b *testing.B) {
+		broker := startBroker(b)
+		p, client := newPlainProgram(b, broker, "process", "orders"), dial(b, broker)
+		b.ResetTimer()
+		inBacklogs(b, client, func(n int) { p.consume(b, n, p.trace) })
+	})
+}
+
+// BenchmarkSingle is like BenchmarkModule, for a consumer that keeps up with its queue. Each message is sent only once the last
+// has been handled, so each column also has that send, by a Client without a hook.
+func BenchmarkSingle(b *testing.B) {
+	for _, row := range []struct{ op, providers string }{{"plain", "no-hook"}, {"traced", "SDK"}} {
+		op, providers := row.op, row.providers
+		b.Run(op+"/lib=amqpjms", func(b *testing.B) {
+			broker := startBroker(b)
+			client := dial(b, withProviders(b, *broker, providers))
+			oneByOne(b, broker, func(handled func()) { consumeWithClient(b, client, b.N, handled) })
+		})
+		b.Run(op+"/lib=go-amqp", func(b *testing.B) {
+			broker := startBroker(b)
+			p := newPlainProgram(b, broker, "process", "orders")
+			oneByOne(b, broker, func(handled func()) {
+				p.consume(b, b.N, func(ctx context.Context, m *amqp.Message) {
+					if op == "traced" {
+						p.trace(ctx, m)
+					}
+					handled()
+				})
+			})
+		})
+	}
+}
+
+// oneByOne measures consume for b.N traced messages. It sends each after consume has called handled for the one before.
+func oneByOne(b *testing.B, broker *amqpjms.ClientOptions, consume func(handled func())) {
+	sender, m, handled := dial(b, broker), tracedMessage(), make(chan struct{}, 1)
+	var sending sync.WaitGroup
+	defer sending.Wait()
+	b.ResetTimer()
+	sending.Go(func() {
+		for range b.N {
+			if _, err := sender.Send(b.Context(), to("orders"), m); err != nil {
+				b.Error(err)
+			}
+			<-handled
+		}
+	})
+	consume(func() { handled <- struct{}{} })
+}
+
+func consumeWithClient(b *testing.B, client *amqpjms.Client, n int, handled func()) {
+	require.NoError(b, client.Consume(b.Context(), from("orders"), &amqpjms.ConsumeOptions{Limit: n}, func(_ context.Context, v amqpjms.View) error {
+		defer handled()
+		_, _, err := v.Parts() // because go-amqp decodes the whole message
+		return err
+	}))
+}
+
+func tracedMessage() *amqpjms.Message {
+	m := springMessage()
+	m.Properties = append(m.Properties, amqpjms.Entry{Name: "traceparent", Value: traceparent})
+	return m
 }
 
 // springMessage returns Spring's message of internal/bench, without its trace.
@@ -64,8 +121,7 @@ func springText() string {
 // inBacklogs measures consume, for b.N traced messages in all.
 func inBacklogs(b *testing.B, client *amqpjms.Client, consume func(n int)) {
 	const backlog = 5000
-	traced := springMessage()
-	traced.Properties = append(traced.Properties, amqpjms.Entry{Name: "traceparent", Value: traceparent})
+	traced := tracedMessage()
 	for left := b.N; left > 0; left -= backlog {
 		n := min(left, backlog)
 		b.StopTimer()
@@ -79,18 +135,22 @@ func inBacklogs(b *testing.B, client *amqpjms.Client, consume func(n int)) {
 func withEachProvider(b *testing.B, op string, loop func(*testing.B, *amqpjms.Client)) {
 	for _, providers := range []string{"no-hook", "no-op", "SDK"} {
 		b.Run(op+"/lib="+providers, func(b *testing.B) {
-			options, o := startBroker(b), withSDK(b)
-			if providers == "no-op" {
-				o.TracerProvider, o.MeterProvider = tracenoop.NewTracerProvider(), metricnoop.NewMeterProvider()
-			}
-			if providers != "no-hook" {
-				options.Observe = amqpjmsotel.Observe(o)
-			}
-			client := dial(b, options)
+			client := dial(b, withProviders(b, *startBroker(b), providers))
 			b.ResetTimer()
 			loop(b, client)
 		})
 	}
+}
+
+func withProviders(b *testing.B, options amqpjms.ClientOptions, providers string) *amqpjms.ClientOptions {
+	o := withSDK(b)
+	if providers == "no-op" {
+		o.TracerProvider, o.MeterProvider = tracenoop.NewTracerProvider(), metricnoop.NewMeterProvider()
+	}
+	if providers != "no-hook" {
+		options.Observe = amqpjmsotel.Observe(o)
+	}
+	return &options
 }
 
 func startBroker(b *testing.B) *amqpjms.ClientOptions {
@@ -187,27 +247,28 @@ func sendWithGoAMQP(b *testing.B) {
 	}
 }
 
-func consumeWithGoAMQP(b *testing.B) {
-	broker := startBroker(b)
-	p, client := newPlainProgram(b, broker, "process", "orders"), dial(b, broker)
-	b.ResetTimer()
-	inBacklogs(b, client, func(n int) {
-		receiver, err := p.NewReceiver(b.Context(), "orders", &amqp.ReceiverOptions{Credit: 256, SourceCapabilities: []string{"queue"}})
-		require.NoError(b, err)
-		for range n {
-			m, err := receiver.Receive(b.Context(), nil)
-			if err != nil {
-				b.Fatal(err)
-			}
-			began, ctx := time.Now(), p.Extract(b.Context(), plainCarrier{m})
-			ctx, span := p.tracer.Start(ctx, "process orders", trace.WithSpanKind(trace.SpanKindConsumer),
-				trace.WithLinks(trace.LinkFromContext(ctx)), trace.WithAttributes(p.attributes...))
-			span.SetAttributes(attribute.Int("amqpjms.attempt", 1), semconv.MessagingMessageID(m.Properties.MessageID.(string)))
-			p.end(ctx, span, began)
-			if err := receiver.AcceptMessage(ctx, m); err != nil {
-				b.Fatal(err)
-			}
+// consume handles and accepts n messages.
+func (p *plainProgram) consume(b *testing.B, n int, handle func(context.Context, *amqp.Message)) {
+	receiver, err := p.NewReceiver(b.Context(), "orders", &amqp.ReceiverOptions{Credit: 256, SourceCapabilities: []string{"queue"}})
+	require.NoError(b, err)
+	for range n {
+		m, err := receiver.Receive(b.Context(), nil)
+		if err != nil {
+			b.Fatal(err)
 		}
-		require.NoError(b, receiver.Close(b.Context()))
-	})
+		handle(b.Context(), m)
+		if err := receiver.AcceptMessage(b.Context(), m); err != nil {
+			b.Fatal(err)
+		}
+	}
+	require.NoError(b, receiver.Close(b.Context()))
+}
+
+// trace makes the span and the measurements for a received message.
+func (p *plainProgram) trace(ctx context.Context, m *amqp.Message) {
+	began, ctx := time.Now(), p.Extract(ctx, plainCarrier{m})
+	ctx, span := p.tracer.Start(ctx, "process orders", trace.WithSpanKind(trace.SpanKindConsumer),
+		trace.WithLinks(trace.LinkFromContext(ctx)), trace.WithAttributes(p.attributes...))
+	span.SetAttributes(attribute.Int("amqpjms.attempt", 1), semconv.MessagingMessageID(m.Properties.MessageID.(string)))
+	p.end(ctx, span, began)
 }
