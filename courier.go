@@ -29,9 +29,9 @@ const (
 // Make one for each connection, and share it: its methods are safe for concurrent use, and with any context.
 //
 // A Courier opens its own links, so a broker that refuses one of its messages leaves your links alone. It keeps links to 8
-// addresses for replies and dead letters, each in its own session. A message for one of those takes one round trip, and any
-// other up to three. Requests take one more session. All last until Close, or until the connection ends. A Courier does not
-// reconnect, and logs with slog's default logger.
+// addresses for replies and dead letters, each in its own session. A message takes one round trip, or up to three if it needs
+// a new link. If all 8 links are in use, it waits for one. Requests take one more session, and so does a brief test of the
+// connection. The sessions last until Close or the connection's end. A Courier does not reconnect, and logs with slog's default.
 //
 // RabbitMQ ends a session that sends to a forbidden address. If you begin a session of your own at that very moment, go-amqp
 // can end that one too, so open your links first.
@@ -43,10 +43,11 @@ type Courier struct {
 	end        context.CancelCauseFunc
 	closing    sync.Once
 	closed     chan struct{}  // closed when Close has ended every session
-	goroutines sync.WaitGroup // those that attach a link, or serve a temporary queue; none starts after Close
+	goroutines sync.WaitGroup // those that attach a link, ping, or serve a temporary queue; none starts after Close
 
 	line        sendGate      // the calls that want an outlet pass it in turn, so that busy addresses cannot starve another
 	freed       chan struct{} // tells the first in line that an outlet has no calls any more
+	pinging     sendGate      // so that pings take only one session
 	letterTurns sync.Map      // maps the address of each dead-letter queue to its sendGate; see maxLetters
 	requesters  throttle.Breaker[Destination]
 	warned      warningSet
@@ -59,7 +60,7 @@ type Courier struct {
 
 // NewCourier returns a Courier for conn. It opens nothing until it is used.
 func NewCourier(conn *amqp.Conn) *Courier {
-	c := &Courier{conn: conn, closed: make(chan struct{}), line: newSendGate(), freed: make(chan struct{}, 1)}
+	c := &Courier{conn: conn, closed: make(chan struct{}), line: newSendGate(), pinging: newSendGate(), freed: make(chan struct{}, 1)}
 	c.life, c.end = context.WithCancelCause(context.Background())
 	if conn != nil {
 		c.peer, _ = DetectPeer(conn.Properties())
@@ -136,7 +137,7 @@ func (c *Courier) call(ctx context.Context, f func(context.Context) error) error
 	defer cancel()
 	defer context.AfterFunc(c.life, cancel)()
 	switch err := f(joined); {
-	case !errors.Is(err, context.Canceled) || ctx.Err() != nil:
+	case !errors.Is(err, context.Canceled) || ctx.Err() != nil || c.life.Err() == nil:
 		return err
 	case errors.Is(err, ErrNotSent):
 		return ErrNotSent.mark(c.ended())
@@ -179,7 +180,10 @@ type ownLink struct {
 	sender    *amqp.Sender
 	errAttach error
 
-	failure error // why it must be replaced; Courier.mu guards it
+	// Courier.mu guards these.
+	sends     int   // that have begun
+	failure   error // why it must be replaced
+	abandoned error // that of a send which has timed out; it becomes the failure once no call uses the link
 }
 
 // serves reports whether l, which may be nil, is the wanted link and has not failed.
@@ -242,7 +246,13 @@ func (c *Courier) giveBack(out *outlet) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	out.calls--
-	if out.calls == 0 && len(c.freed) == 0 {
+	if out.calls > 0 {
+		return
+	}
+	if l := out.link; l != nil {
+		l.failure = cmp.Or(l.failure, l.abandoned)
+	}
+	if len(c.freed) == 0 {
 		c.freed <- struct{}{}
 	}
 }
@@ -280,23 +290,52 @@ func afterTry(earlier, err error) error {
 	return err
 }
 
-// sendOn sends m once, and notes the end of the link.
+// sendOn sends m once, and notes what that shows about the link.
 func (c *Courier) sendOn(ctx context.Context, out *outlet, l *ownLink, m *amqp.Message) error {
+	c.mu.Lock()
+	l.sends++
+	number, wasAlone := l.sends, out.calls == 1
+	c.mu.Unlock()
+
 	err := Send(ctx, l.sender, m)
-	switch {
-	case endsLink(err):
-		c.noteFailure(l, err)
-		return outcomeUnknown(err)
-	case errors.Is(err, ErrOutcomeUnknown):
-		// m may still wait for credit, and its repeat would then be a duplicate. A new link prevents that, unless the old one's
-		// end would fail other calls.
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if out.calls == 1 && l.failure == nil {
-			l.failure = err
-		}
+
+	c.mu.Lock()
+	wasAlone = wasAlone && l.sends == number
+	if errors.Is(err, ErrOutcomeUnknown) { // m may still wait for credit, where it would block later messages, and be sent late
+		l.abandoned = err
 	}
-	return err
+	c.mu.Unlock()
+	if !endsLink(err) {
+		return err
+	}
+	c.noteFailure(l, err)
+	if !wasAlone && isCondition(err, amqp.ErrCondMessageSizeExceeded) {
+		err = fmt.Errorf("%w, perhaps because of another message: %v", &amqp.LinkError{}, asCause(err))
+	}
+	return outcomeUnknown(err)
+}
+
+// ping reports whether the peer answers a new session. Its answer follows all messages that have been sent.
+func (c *Courier) ping() bool {
+	answered := make(chan bool, 1)
+	c.mu.Lock()
+	if c.life.Err() != nil {
+		c.mu.Unlock()
+		return false
+	}
+	c.goroutines.Go(func() {
+		_ = c.pinging.enter(context.Background()) // which cannot fail
+		defer c.pinging.leave()
+		c.awaitCleanup()
+		session, err := c.conn.NewSession(context.Background(), nil)
+		answered <- err == nil
+		if err == nil {
+			_ = session.Close(context.Background())
+			c.noteSessionEnd()
+		}
+	})
+	c.mu.Unlock()
+	return <-answered
 }
 
 // encodeRecovering is like m.MarshalBinary, whose errors have no type, and which panics on a nil pointer.
@@ -328,8 +367,8 @@ func (c *Courier) linkOf(ctx context.Context, out *outlet) (l *ownLink, isOld bo
 			next.session, next.sender, next.inherited = last.session, last.sender, last.session != nil
 		}
 		c.goroutines.Go(func() {
-			defer c.giveBack(out)
 			defer close(next.ready)
+			defer c.giveBack(out)
 			next.errAttach = c.attach(next)
 			c.noteFailure(next, next.errAttach)
 		})
@@ -442,7 +481,7 @@ func (c *Courier) DeadLetter(ctx context.Context, original View, to Destination,
 		var err error
 		for n := 1; ; n++ {
 			slow := time.AfterFunc(copyLimit, func() { logFailure(errLetterWaits) })
-			err = afterTry(err, route.try(ctx, original.Message, reason))
+			err = afterTry(err, route.try(ctx, ctx, original.Message, reason))
 			slow.Stop()
 			if err == nil || errors.Is(err, ErrUnsendable) || isDone(c.conn.Done()) {
 				return err
@@ -505,8 +544,9 @@ func (c *Courier) routeOfLetters(from Consumer, to Destination, setting string) 
 
 // try makes one try to have the dead letter of m accepted, with as many notes as the broker has room for. It waits long for
 // a full queue, because a letter that it abandoned would usually still arrive, and each further one would be a duplicate.
-func (r *letterRoute) try(ctx context.Context, m *amqp.Message, reason error) error {
-	if err := r.turns.enter(ctx); err != nil {
+// waiting limits the wait for its turn.
+func (r *letterRoute) try(ctx, waiting context.Context, m *amqp.Message, reason error) error {
+	if err := r.turns.enter(waiting); err != nil {
 		return ErrNotSent.mark(err)
 	}
 	defer r.turns.leave()
@@ -520,8 +560,8 @@ func (r *letterRoute) try(ctx context.Context, m *amqp.Message, reason error) er
 	}
 	head := r.from.letterheadOf(original, r.to, reason, now)
 	for ; head.form <= withoutNotes; head.form++ {
-		var isWide bool
-		isWide, err = r.send(ctx, &head, original)
+		isWide, errForm := r.send(ctx, &head, original)
+		err = afterTry(err, errForm)
 		if !isLetterTooLarge(err, isWide) {
 			return err
 		}

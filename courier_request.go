@@ -25,8 +25,9 @@ import (
 // The copy is persistent if the request is, or if its own Header says so. Unless it has its own, it gets an id, the request's
 // priority, and the correlation id and group of [View.Answer] with [CorrelationIDFirst]. It states no kind of destination.
 //
-// Give ctx a deadline, because a full reply queue makes a call wait. Accept the request only if the result is nil. If the
-// requester is gone, Reply logs a warning and returns nil. Another call cannot help after two kinds of error:
+// Give ctx a deadline, because a full reply queue makes a call wait. A reply that has timed out can still arrive. Accept the
+// request only if the result is nil. If the requester is gone, Reply logs a warning and returns nil. Another call cannot help
+// after two kinds of error:
 //
 //   - [ErrUnsendable] means that the reply is too large or invalid.
 //   - [ErrPermanent] means that the reply-to is missing ([ErrNoReplyTo]) or malformed. It also means that a temporary queue has
@@ -107,13 +108,17 @@ func (c *Courier) sendReply(ctx context.Context, to Destination, l Link, m *amqp
 		return failedSend("reply", to, err)
 	}
 	defer c.giveBack(out)
-	try := func(ctx context.Context) (result throttle.Result) {
-		result, err = c.judgeReply(ctx, to, failedSend("reply", to, c.send(ctx, out, m)))
+	borrowed := time.Now()
+	try := func(limited context.Context) (result throttle.Result) {
+		result, err = c.judgeReply(limited, to, failedSend("reply", to, c.send(limited, out, m)))
+		if result == throttle.NotTaken && ctx.Err() != nil && time.Since(borrowed) < ownReplyTrial { // it has had no fair chance
+			return throttle.Untried
+		}
 		return result
 	}
 	var isStuck bool
 	if to.Kind.IsTemporary() {
-		isStuck = c.requesters.Do(ctx, to, ownReplyTrial, func() bool { return c.ended() == nil }, try)
+		isStuck = c.requesters.Do(ctx, to, ownReplyTrial, c.ping, try)
 	} else if result := try(ctx); result == throttle.Taken || isCondition(err, amqp.ErrCondUnauthorizedAccess, amqp.ErrCondNotAllowed) {
 		isStuck = c.requesters.Note(to, result)
 	}
@@ -136,7 +141,7 @@ func (c *Courier) judgeReply(ctx context.Context, to Destination, err error) (th
 	case errors.Is(err, ErrReleased) && c.peer.isRabbitMQ(), isMissing(err, to):
 		logDroppedReply(ctx, slog.Default(), &c.peer, to, err)
 		return throttle.Untried, nil
-	case isCondition(err, amqp.ErrCondMessageSizeExceeded) && !endsLink(err): // another reply can have ended the link
+	case isCondition(err, amqp.ErrCondMessageSizeExceeded):
 		return throttle.Untried, unsendable(err)
 	}
 	return throttle.Refused, err

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -512,4 +513,94 @@ func TestAFullReplyQueueHoldsUpNoOther(t *testing.T) {
 		assert.NoError(t, c.Reply(endingIn(t, time.Second), requestFrom("other", Queue), reply))
 		replies.Wait()
 	})
+}
+
+// On RabbitMQ, the next address would get the same link, which has no address of its own.
+func TestCourierReplacesALinkOnWhichAReplyIsStuck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var attaches atomic.Int32
+		broker := &amqptest.Broker{Greet: greetAsRabbitMQ41, Answer: func(amqptest.Attach) amqptest.Answer {
+			return amqptest.Answer{Blocked: attaches.Add(1) == 1}
+		}}
+		c, reply := dialCourier(t, broker.Dial()), &amqp.Message{Value: "a"}
+		var replies sync.WaitGroup
+		for range 2 {
+			replies.Go(func() { assert.Error(t, c.Reply(endingIn(t, time.Minute), requestFrom("full", Queue), reply)) })
+			time.Sleep(time.Second)
+		}
+		replies.Wait()
+		assert.NoError(t, c.Reply(endingIn(t, time.Second), requestFrom("other", Queue), reply))
+	})
+}
+
+// A stallingSocket writes nothing between two times.
+type stallingSocket struct {
+	net.Conn
+	from, until time.Time
+}
+
+func (s stallingSocket) Write(b []byte) (int, error) {
+	if time.Now().After(s.from) {
+		time.Sleep(time.Until(s.until))
+	}
+	return s.Conn.Write(b)
+}
+
+// The requester is healthy, but its replies time out for a minute.
+func TestCourierBlamesNoRequesterForOtherDelays(t *testing.T) {
+	for name, row := range map[string]struct {
+		stall      time.Duration
+		fullQueues int
+	}{"a stalled network": {stall: time.Minute}, "full queues on all outlets": {fullQueues: maxOutlets}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				broker := &amqptest.Broker{
+					Lag:    func(string) time.Duration { return 50 * time.Millisecond },
+					Answer: func(a amqptest.Attach) amqptest.Answer { return amqptest.Answer{Blocked: a.Address != "live"} },
+				}
+				began := time.Now().Add(time.Second)
+				c := dialCourier(t, stallingSocket{broker.Dial(), began, began.Add(row.stall)})
+				time.Sleep(2 * time.Second)
+				var callers sync.WaitGroup
+				keepReplying := func(request View) {
+					callers.Go(func() {
+						for ; time.Since(began) < time.Minute; time.Sleep(100 * time.Millisecond) {
+							assert.NotErrorIs(t, c.Reply(endingIn(t, 10*time.Second), request, &amqp.Message{Value: "a"}), ErrPermanent)
+						}
+					})
+					time.Sleep(time.Millisecond)
+				}
+				for i := range row.fullQueues {
+					keepReplying(requestFrom(strconv.Itoa(i), Queue))
+				}
+				keepReplying(requestFrom("live", TemporaryQueue))
+				callers.Wait()
+				time.Sleep(time.Minute)
+			})
+		})
+	}
+}
+
+// The broker has a limit that it does not announce. It closes the link for a large reply, and answers no other on that link.
+func TestCourierBelievesASizeErrorOnlyForALoneMessage(t *testing.T) {
+	for _, together := range []int{1, 2} {
+		synctest.Test(t, func(t *testing.T) {
+			transfers := 0
+			broker := &amqptest.Broker{Outcome: func(string, []byte) []byte {
+				transfers++
+				return map[bool][]byte{true: amqptest.NoAnswer(), false: amqptest.Accepted()}[transfers <= together]
+			}}
+			c := dialCourier(t, broker.Dial())
+			var replies sync.WaitGroup
+			for range together {
+				replies.Go(func() {
+					err := c.Reply(t.Context(), requestFrom("replies", Queue), &amqp.Message{Value: "a"})
+					assert.Equal(t, together == 1, errors.Is(err, ErrUnsendable), err)
+				})
+			}
+			synctest.Wait()
+			broker.CloseWith("replies", amqptest.Failure("amqp:link:message-size-exceeded", nil))
+			replies.Wait()
+		})
+	}
 }

@@ -477,3 +477,21 @@ func TestWorkersGiveUpOnNoMessageBecauseTheirCourierIsClosed(t *testing.T) {
 		})
 	}
 }
+
+// The letters queue up, because the broker is slower than the handlers.
+func TestAStopOfWorkersDuplicatesNoLetter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const orders = 200
+		broker := &amqptest.Broker{Lag: func(string) time.Duration { return 100 * time.Millisecond }}
+		ordersOn(t, broker, slices.Repeat([]string{"bad"}, orders)...)
+		c := dialCourier(t, broker.Dial())
+		w := workersWithLetters(c)
+		w.Handlers, w.Held = 32, 64
+		open := must(w.Consumer.Open(t.Context(), c.conn, 1, -1))
+		_ = w.Run(endingIn(t, 2050*time.Millisecond), open.Receiver, func(context.Context, View) (Outcome, error) { return Rejected, nil })
+		require.NoError(t, open.Leave(t.Context()))
+		time.Sleep(time.Minute)
+		assert.NotEmpty(t, broker.Messages("orders"))
+		assert.Equal(t, orders, len(broker.Messages("orders"))+len(broker.Messages("dead")))
+	})
+}

@@ -29,8 +29,11 @@ func (b *Broker) DetachWith(address string, failure []byte) {
 }
 
 // Delete closes the links of an address, as a broker does when their queue is deleted. The messages stay.
-func (b *Broker) Delete(address string) {
-	b.eachLink(address, func(l *link) { l.Detach(true, Failure("amqp:resource-deleted", nil)) })
+func (b *Broker) Delete(address string) { b.CloseWith(address, Failure("amqp:resource-deleted", nil)) }
+
+// CloseWith closes the links of an address with an error from [Failure].
+func (b *Broker) CloseWith(address string, failure []byte) {
+	b.eachLink(address, func(l *link) { l.Detach(true, failure) })
 }
 
 // Abort starts and aborts a delivery to each receiver of an address that has credit.
