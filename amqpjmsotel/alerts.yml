@@ -52,6 +52,7 @@ groups:
 
       # increase misses the letters that a process makes before its first scrape, so the second part compares with the last known count.
       # A new process can reach the same count as the old one, so the third part takes all its letters as new.
+      # A step of the clock can shift a start time a little.
       - alert: NewDeadLetters
         expr: |
           increase(amqpjms_consumer_given_up_total[10m]) > 0
@@ -59,7 +60,7 @@ groups:
             unless last_over_time(amqpjms_consumer_given_up_total[10m])
               == last_over_time(amqpjms_consumer_given_up_total[1d] offset 10m)
           or amqpjms_consumer_given_up_total > 0
-            and on (job, instance) process_start_time_seconds != last_over_time(process_start_time_seconds[1d] offset 10m)
+            and on (job, instance) abs(process_start_time_seconds - last_over_time(process_start_time_seconds[1d] offset 10m)) > 5
         annotations:
           summary: >-
             {{ $labels.job }} has given up on messages{{ with $labels.messaging_destination_name }} from {{ . }}{{ end }}.

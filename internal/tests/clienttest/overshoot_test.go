@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -106,23 +107,55 @@ func TestPreSettledStopLeavesArtemisItsCredit(t *testing.T) {
 
 // Over a slow network, the messages that the broker has already forgotten take long to arrive.
 func TestPreSettledStopWaitsWhileMessagesKeepArriving(t *testing.T) {
+	for product, limit := range map[string]time.Duration{namedArtemis: 5 * time.Second, namedBrokerJ: 5 * time.Second, "unknown": 100 * time.Millisecond} {
+		t.Run(product, func(t *testing.T) {
+			withScriptedPeer(t, func(t *testing.T, p *scriptedPeer) {
+				p.product = product
+				p.dial()
+				ctx, stop := context.WithCancel(p.ctx)
+				handled := 0
+				done := inBackground(func() error {
+					return p.Consume(ctx, preSettledQueue(), &amqpjms.ConsumeOptions{Held: 64}, func(context.Context, amqpjms.View) error { handled++; return nil })
+				})
+				stop()
+				for id := range uint32(10) {
+					time.Sleep(limit / 5)
+					p.say(0, hexTransfer(id, hexTrue)+hexText("x"))
+				}
+				began := time.Now()
+				require.NoError(t, <-done)
+				require.Equal(t, 10, handled)
+				require.Equal(t, limit, time.Since(began), "the peer does not answer the drain")
+			})
+		})
+	}
+}
+
+// The messages keep arriving for all of Grace, so the retry must not wait for the end of the drain.
+func TestLongDrainLeavesTimeForAWaitingMessage(t *testing.T) {
 	withScriptedPeer(t, func(t *testing.T, p *scriptedPeer) {
 		p.product = namedArtemis
 		p.dial()
 		ctx, stop := context.WithCancel(p.ctx)
-		handled := 0
+		var retried atomic.Bool
 		done := inBackground(func() error {
-			return p.Consume(ctx, preSettledQueue(), &amqpjms.ConsumeOptions{Held: 64}, func(context.Context, amqpjms.View) error { handled++; return nil })
+			return p.Consume(ctx, preSettledQueue(), &amqpjms.ConsumeOptions{Held: 64, Grace: 8 * time.Second}, func(_ context.Context, v amqpjms.View) error {
+				if textIn(v) == "waits" && v.Attempt() == 1 {
+					return amqpjms.RetryAfter(time.Hour, nil)
+				}
+				retried.CompareAndSwap(false, textIn(v) == "waits")
+				return nil
+			})
 		})
+		p.say(0, hexTransfer(0, hexTrue)+hexText("waits"))
+		time.Sleep(time.Second)
 		stop()
-		for id := range uint32(10) {
+		for id := range uint32(7) {
 			time.Sleep(time.Second)
-			p.say(0, hexTransfer(id, hexTrue)+hexText("x"))
+			p.say(0, hexTransfer(1+id, hexTrue)+hexText("x"))
 		}
-		began := time.Now()
+		require.True(t, retried.Load())
 		require.NoError(t, <-done)
-		require.Equal(t, 10, handled)
-		require.Equal(t, 5*time.Second, time.Since(began), "the peer does not answer the drain")
 	})
 }
 
