@@ -19,7 +19,6 @@ import (
 
 const (
 	maxOutlets   = 8                      // RabbitMQ allows 64 sessions, and closes a connection that begins more
-	maxLetters   = 2                      // for one queue at once, which limits the duplicates of probeEvery
 	maxTries     = 8                      // of one message, on links that end for other reasons
 	attachLimit  = time.Minute            // for the peer to open or close a Courier's link
 	cleanupPause = 200 * time.Millisecond // some peers clean up after answering, and never signal when they are done
@@ -33,8 +32,8 @@ const (
 // a new link. If all 8 links are in use, it waits for one. Requests take one more session, and so does a brief test of the
 // connection. The sessions last until Close or the connection's end. A Courier does not reconnect, and logs with slog's default.
 //
-// RabbitMQ ends a session that sends to a forbidden address. If you begin a session of your own at that very moment, go-amqp
-// can end that one too, so open your links first.
+// Begin your own sessions first. One that begins just as a session of the Courier ends can fail on RabbitMQ, which ends a session
+// for a forbidden address, and can cost the connection on Broker-J.
 type Courier struct {
 	conn *amqp.Conn
 	peer Peer // as detected
@@ -48,7 +47,7 @@ type Courier struct {
 	line        sendGate      // the calls that want an outlet pass it in turn, so that busy addresses cannot starve another
 	freed       chan struct{} // tells the first in line that an outlet has no calls any more
 	pinging     sendGate      // so that pings take only one session
-	letterTurns sync.Map      // maps the address of each dead-letter queue to its sendGate; see maxLetters
+	letterTurns sync.Map      // maps the address of each dead-letter queue to its letterRoute.turns
 	requesters  throttle.Breaker[Destination]
 	warned      warningSet
 
@@ -300,7 +299,7 @@ func (c *Courier) sendOn(ctx context.Context, out *outlet, l *ownLink, m *amqp.M
 	err := Send(ctx, l.sender, m)
 
 	c.mu.Lock()
-	wasAlone = wasAlone && l.sends == number
+	wasAlone = wasAlone && l.sends == number && l.abandoned == nil
 	if errors.Is(err, ErrOutcomeUnknown) { // m may still wait for credit, where it would block later messages, and be sent late
 		l.abandoned = err
 	}
@@ -309,7 +308,7 @@ func (c *Courier) sendOn(ctx context.Context, out *outlet, l *ownLink, m *amqp.M
 		return err
 	}
 	c.noteFailure(l, err)
-	if !wasAlone && isCondition(err, amqp.ErrCondMessageSizeExceeded) {
+	if _, isLinks := errors.AsType[*amqp.LinkError](err); isLinks && !wasAlone && isCondition(err, amqp.ErrCondMessageSizeExceeded) {
 		err = fmt.Errorf("%w, perhaps because of another message: %v", &amqp.LinkError{}, asCause(err))
 	}
 	return outcomeUnknown(err)
@@ -521,7 +520,9 @@ type letterRoute struct {
 	from    Consumer
 	to      Destination
 	link    Link
-	turns   sendGate // of that queue
+
+	// turns lets one letter at a time go to the queue. That limits the duplicates of probeEvery, and shows which letter is too large.
+	turns sendGate
 }
 
 // routeOfLetters checks the source and the queue. setting says where the queue is from.
@@ -538,7 +539,7 @@ func (c *Courier) routeOfLetters(from Consumer, to Destination, setting string) 
 	case from.PreSettled:
 		return nil, wrongDeadLetter(to, setting, "a pre-settled message cannot wait for its letter")
 	}
-	turns, _ := c.letterTurns.LoadOrStore(l.Address, make(sendGate, maxLetters))
+	turns, _ := c.letterTurns.LoadOrStore(l.Address, newSendGate())
 	return &letterRoute{c, from, to, l, turns.(sendGate)}, nil
 }
 

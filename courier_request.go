@@ -103,6 +103,7 @@ func (c *Courier) makeSafe(m *amqp.Message) error {
 // sendReply sends a reply, and returns what the result means for its request. Like the Client, it gives up on a temporary
 // queue that takes nothing, because the requests of one stuck requester would otherwise fill the responder.
 func (c *Courier) sendReply(ctx context.Context, to Destination, l Link, m *amqp.Message) error {
+	called := time.Now()
 	out, err := c.borrow(ctx, l) // first, because this wait does not count against the requester
 	if err != nil {
 		return failedSend("reply", to, err)
@@ -111,7 +112,8 @@ func (c *Courier) sendReply(ctx context.Context, to Destination, l Link, m *amqp
 	borrowed := time.Now()
 	try := func(limited context.Context) (result throttle.Result) {
 		result, err = c.judgeReply(limited, to, failedSend("reply", to, c.send(limited, out, m)))
-		if result == throttle.NotTaken && ctx.Err() != nil && time.Since(borrowed) < ownReplyTrial { // it has had no fair chance
+		wasCrowdedOut := ctx.Err() != nil && time.Since(borrowed) < min(ownReplyTrial, borrowed.Sub(called))
+		if result == throttle.NotTaken && wasCrowdedOut {
 			return throttle.Untried
 		}
 		return result

@@ -448,11 +448,18 @@ func TestCourierRequestAfterItsQueueIsLost(t *testing.T) {
 
 // The requests of the stuck requester fill Held, so the next one arrives only once they have become letters.
 func TestOneStuckRequesterDoesNotStopTheResponder(t *testing.T) {
-	for name, stuck := range map[string]amqptest.Answer{"no credit": {Blocked: true}, "refused without an error": {RefuseSilently: true}} {
+	for name, row := range map[string]struct {
+		stuck    amqptest.Answer
+		deadline time.Duration
+	}{
+		"no credit":                {amqptest.Answer{Blocked: true}, 10 * time.Second},
+		"a short deadline":         {amqptest.Answer{Blocked: true}, time.Second},
+		"refused without an error": {amqptest.Answer{RefuseSilently: true}, 10 * time.Second},
+	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				broker := &amqptest.Broker{Product: announcedArtemis, Answer: func(a amqptest.Attach) amqptest.Answer {
-					return map[string]amqptest.Answer{"stuck": stuck}[a.Address]
+					return map[string]amqptest.Answer{"stuck": row.stuck}[a.Address]
 				}}
 				c := dialCourier(t, broker.Dial())
 				w := workersWithLetters(c)
@@ -463,8 +470,8 @@ func TestOneStuckRequesterDoesNotStopTheResponder(t *testing.T) {
 					broker.Publish("orders", must(m.MarshalBinary()))
 				}
 				open := must(w.Consumer.Open(t.Context(), c.conn, 1, -1))
-				_ = w.Run(endingIn(t, time.Minute), open.Receiver, func(ctx context.Context, v View) (Outcome, error) {
-					ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+				_ = w.Run(endingIn(t, 5*time.Minute), open.Receiver, func(ctx context.Context, v View) (Outcome, error) {
+					ctx, cancel := context.WithTimeout(ctx, row.deadline)
 					defer cancel()
 					return Accepted, c.Reply(ctx, v, &amqp.Message{Value: "a"})
 				})

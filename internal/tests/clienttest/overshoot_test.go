@@ -139,7 +139,7 @@ func TestLongDrainLeavesTimeForAWaitingMessage(t *testing.T) {
 		ctx, stop := context.WithCancel(p.ctx)
 		var retried atomic.Bool
 		done := inBackground(func() error {
-			return p.Consume(ctx, preSettledQueue(), &amqpjms.ConsumeOptions{Held: 64, Grace: 8 * time.Second}, func(_ context.Context, v amqpjms.View) error {
+			return p.Consume(ctx, preSettledQueue(), &amqpjms.ConsumeOptions{Held: 64, Grace: 4 * time.Second}, func(_ context.Context, v amqpjms.View) error {
 				if textIn(v) == "waits" && v.Attempt() == 1 {
 					return amqpjms.RetryAfter(time.Hour, nil)
 				}
@@ -150,7 +150,7 @@ func TestLongDrainLeavesTimeForAWaitingMessage(t *testing.T) {
 		p.say(0, hexTransfer(0, hexTrue)+hexText("waits"))
 		time.Sleep(time.Second)
 		stop()
-		for id := range uint32(7) {
+		for id := range uint32(3) {
 			time.Sleep(time.Second)
 			p.say(0, hexTransfer(1+id, hexTrue)+hexText("x"))
 		}
