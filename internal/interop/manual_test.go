@@ -52,7 +52,7 @@ func TestPictureOfArtemisAddresses(t *testing.T) {
 	})
 }
 
-// docs/upgrading.md says to recover such messages in the console, which calls moveMessages.
+// docs/upgrading/repairs.md says to recover such messages in the console, which calls moveMessages.
 func TestMovingMessagesOutOfANameWithOptions(t *testing.T) {
 	t.Parallel()
 	s := installedArtemis().site(t)

@@ -106,7 +106,7 @@ func TestEmbeddingLosesNoFieldSilently(t *testing.T) {
 	assert.ErrorContains(t, xml.Unmarshal([]byte(`<r><Name>a</Name><Weight>3</Weight></r>`), &route), `"Weight": unknown`)
 }
 
-// Gob stores the name of a type that an interface holds, so this file needs the step in CHANGELOG.md.
+// Gob stores the name of a type that an interface holds, so this file needs the step in docs/upgrading/2027-01-06.md.
 func TestReceiverInAnInterface(t *testing.T) {
 	gob.RegisterName("github.com/amqpjms/amqpjms.Receiver", amqpjms.Consumer{})
 	data, err := os.ReadFile(storedDir + "99da3d5-receiver.gob")
