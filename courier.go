@@ -308,7 +308,7 @@ func (c *Courier) sendOn(ctx context.Context, out *outlet, l *ownLink, m *amqp.M
 		return err
 	}
 	c.noteFailure(l, err)
-	if _, isLinks := errors.AsType[*amqp.LinkError](err); isLinks && !wasAlone && isCondition(err, amqp.ErrCondMessageSizeExceeded) {
+	if !wasAlone && !endsConnection(err) && isCondition(err, amqp.ErrCondMessageSizeExceeded) {
 		err = fmt.Errorf("%w, perhaps because of another message: %v", &amqp.LinkError{}, asCause(err))
 	}
 	return outcomeUnknown(err)
@@ -427,6 +427,13 @@ func endsSession(err error) bool {
 	return ok
 }
 
+// endsConnection reports whether err is the connection's. Its condition is then not about a call's message, because the
+// user's own links can have caused it.
+func endsConnection(err error) bool {
+	_, ok := errors.AsType[*amqp.ConnError](err)
+	return ok
+}
+
 func (c *Courier) noteSessionEnd() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -454,6 +461,8 @@ func (c *Courier) awaitCleanup() {
 // because some brokers delete a message that returns to them too often. So it fails only if ctx, the Courier or its connection
 // ends, if an argument is wrong, or with [ErrUnsendable] if the message is too large for the queue or go-amqp cannot write it,
 // as with invalid UTF-8. Set up the broker's own dead-letter queue, and reject such a message.
+//
+// The letters for one queue go one at a time, so each takes a round trip, and one that waits holds up the others.
 //
 // Unlike a Client, a Courier does not ask Artemis about the queue. If its address has another name, write ADDRESS::QUEUE,
 // or Artemis drops the letter.
@@ -563,7 +572,7 @@ func (r *letterRoute) try(ctx, waiting context.Context, m *amqp.Message, reason 
 	for ; head.form <= withoutNotes; head.form++ {
 		isWide, errForm := r.send(ctx, &head, original)
 		err = afterTry(err, errForm)
-		if !isLetterTooLarge(err, isWide) {
+		if endsConnection(err) || !isLetterTooLarge(err, isWide) {
 			return err
 		}
 	}

@@ -132,11 +132,10 @@ func (c *Courier) sendReply(ctx context.Context, to Destination, l Link, m *amqp
 
 // judgeReply returns what the result of a send shows about the requester, and the result of Reply.
 func (c *Courier) judgeReply(ctx context.Context, to Destination, err error) (throttle.Result, error) {
-	_, lostConnection := errors.AsType[*amqp.ConnError](err)
 	switch {
 	case err == nil:
 		return throttle.Taken, nil
-	case lostConnection: // its condition is not about the reply
+	case endsConnection(err):
 		return throttle.Untried, err
 	case errors.Is(err, ctx.Err()), errors.Is(err, errAttachUnanswered):
 		return throttle.NotTaken, err

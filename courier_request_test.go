@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"os"
 	"runtime"
 	"slices"
 	"strconv"
@@ -242,25 +243,55 @@ func TestCourierReplyGivesUpOnARequesterThatKeepsRefusing(t *testing.T) {
 }
 
 // The condition of a closed connection is not about the reply's queue.
-func TestCourierReplyBelievesNoErrorOfTheConnection(t *testing.T) {
-	for _, condition := range []string{"amqp:not-found", "amqp:link:message-size-exceeded"} {
+// The error ends the connection, or a session with two messages in flight. So it may be about another message.
+func TestCourierBlamesNoMessageForAnErrorThatOthersShare(t *testing.T) {
+	const end, closing, tooLarge = 0x17, 0x18, "amqp:link:message-size-exceeded"
+	reply := func(t *testing.T, c *Courier) error {
+		return c.Reply(endingIn(t, time.Minute), requestFrom("replies", Queue), &amqp.Message{Value: "a"})
+	}
+	letter := func(t *testing.T, c *Courier) error {
+		return c.DeadLetter(t.Context(), fromOrders(t, Artemis(), &amqp.Message{Value: "a"}), Queue.Named("dead"), errNoStock)
+	}
+	for name, row := range map[string]struct {
+		call      func(*testing.T, *Courier) error
+		calls     int
+		frame     byte
+		condition string
+	}{
+		"a reply, not found":       {reply, 1, closing, "amqp:not-found"},
+		"a reply, too large":       {reply, 1, closing, tooLarge},
+		"a letter, too large":      {letter, 1, closing, tooLarge},
+		"two replies in a session": {reply, 2, end, tooLarge},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			socket := (&amqptest.Broker{NeverSettles: true}).Dial()
 			fromBroker, toClient := io.Pipe()
+			defer fromBroker.Close()
 			go func() {
-				_, err := io.Copy(toClient, socket)
-				toClient.CloseWithError(err)
+				if _, err := io.Copy(toClient, socket); !errors.Is(err, os.ErrDeadlineExceeded) {
+					toClient.CloseWithError(err)
+				}
 			}()
 			c := dialCourier(t, fedSocket{socket, fromBroker})
 			time.AfterFunc(time.Second, func() {
-				failure := amqptest.Failure(condition, nil)
-				header := []byte{0, 0, 0, byte(14 + len(failure)), 2, 0, 0, 0, 0, 0x53, 0x18, 0xc0, byte(1 + len(failure)), 1} // of a close
+				assert.NoError(t, socket.SetReadDeadline(time.Now())) // hides the answers of the broker, which knows nothing of this frame
+				synctest.Wait()
+				failure := amqptest.Failure(row.condition, nil)
+				channel := map[byte]byte{end: 1}[row.frame] // the Courier's session follows that of dialOwn
+				header := []byte{0, 0, 0, byte(14 + len(failure)), 2, 0, 0, channel, 0, 0x53, row.frame, 0xc0, byte(1 + len(failure)), 1}
 				_, _ = toClient.Write(append(header, failure...))
 			})
-			err := c.Reply(t.Context(), requestFrom("replies", Queue), &amqp.Message{Value: "a"})
-			assert.ErrorContains(t, err, condition)
-			assert.NotErrorIs(t, err, ErrUnsendable)
-			fromBroker.Close()
+			var calls sync.WaitGroup
+			for range row.calls {
+				calls.Go(func() {
+					err := row.call(t, c)
+					if assert.Error(t, err, name) && row.frame == closing { // after an end, a reply can be sent again
+						assert.ErrorContains(t, err, row.condition, name)
+					}
+					assert.NotErrorIs(t, err, ErrUnsendable, name)
+				})
+			}
+			calls.Wait()
 		})
 	}
 }

@@ -291,6 +291,38 @@ func TestCourierShortensALetterThatIsTooLarge(t *testing.T) {
 	})
 }
 
+// The broker has a limit that it does not announce, and closes the link for each larger letter. Letters that shared the link
+// could not tell which of them is too large, and would keep failing each other.
+func TestCourierTellsWhichOfSeveralLettersIsTooLarge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 1000
+		var isUnanswered atomic.Bool
+		broker := new(amqptest.Broker)
+		broker.Outcome = func(_ string, letter []byte) []byte {
+			assert.False(t, isUnanswered.Swap(len(letter) > limit), "a letter has followed one that has no answer yet")
+			if len(letter) <= limit {
+				return amqptest.Accepted()
+			}
+			time.AfterFunc(time.Second, func() {
+				isUnanswered.Store(false)
+				broker.CloseWith("dead", amqptest.Failure("amqp:link:message-size-exceeded", nil))
+			})
+			return amqptest.NoAnswer()
+		}
+		c := dialCourier(t, broker.Dial())
+		var calls sync.WaitGroup
+		for _, size := range []int{limit, 1, limit} {
+			calls.Go(func() {
+				original := fromOrders(t, Artemis(), &amqp.Message{Value: strings.Repeat("a", size)})
+				err := c.DeadLetter(endingIn(t, time.Minute), original, Queue.Named("dead"), errNoStock)
+				assert.Equal(t, size == limit, err != nil, err)
+				assert.Equal(t, size == limit, errors.Is(err, ErrUnsendable), err)
+			})
+		}
+		calls.Wait()
+	})
+}
+
 // The Courier has a connection of its own, so the receiver goes on working.
 func TestWorkersStopWithTheirCourier(t *testing.T) {
 	for want, end := range map[string]func(*Courier){
