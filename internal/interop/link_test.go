@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -164,7 +165,29 @@ func (c *client) attach(t *testing.T, a attaching) (*subscriber, error) {
 	return &subscriber{&receiver{Receiver: r, tap: c.tap, as: a.consumer(c.broker.peer)}, c}, nil
 }
 
-// texts receives and accepts messages until no more arrive.
+// A textReader returns the texts that arrive until a short silence. A slow broker can cause that too, so use gather.
+type textReader func(*testing.T) []any
+
+// gather returns what each reader has got. It reads them in turn until n texts have come, or its patience ends.
+func gather(t *testing.T, n int, readers ...textReader) [][]any {
+	t.Helper()
+	got := slices.Repeat([][]any{{}}, len(readers))
+	for ctx := patiently(t); ; {
+		for i, read := range readers {
+			got[i] = append(got[i], read(t)...)
+		}
+		if len(slices.Concat(got...)) >= n || ctx.Err() != nil {
+			return got
+		}
+	}
+}
+
+func (d *diff) wantTexts(t *testing.T, what string, want []any, read textReader) {
+	t.Helper()
+	d.want(what, want, gather(t, len(want), read)[0])
+}
+
+// texts is a textReader that accepts its messages.
 func (r *receiver) texts(t *testing.T) []any {
 	t.Helper()
 	got := []any{}
@@ -185,12 +208,12 @@ func (s *site) publish(t *testing.T, to node, texts ...string) {
 	}
 }
 
-// jmsTexts receives messages in the JMS application until no more arrive.
-func (s *site) jmsTexts(t *testing.T, consumer string) []any {
+// jmsTexts is the textReader of the JMS application's consumer "c".
+func (s *site) jmsTexts(t *testing.T) []any {
 	t.Helper()
 	got := []any{}
 	for {
-		m := s.must(t, command{Op: "receive", Consumer: consumer, Timeout: ptr[int64](500)}).Message
+		m := s.must(t, command{Op: "receive", Consumer: "c", Timeout: ptr[int64](500)}).Message
 		if m == nil {
 			return got
 		}
@@ -231,7 +254,7 @@ func durableLeft(t *testing.T, s *site, leave func(context.Context, *subscriber)
 	if kept {
 		want = []any{"missed", "next"}
 	}
-	d.want("what comes", want, again.texts(t))
+	d.wantTexts(t, "what comes", want, again.texts)
 	return d
 }
 
@@ -246,7 +269,7 @@ func durableOfJMS(t *testing.T, s *site) (d diff) {
 	s.must(t, command{Op: "close"})
 	s.publish(t, a.from, "missed")
 	r := s.attachAgain(t, a)
-	d.want("what comes", []any{"missed"}, r.texts(t))
+	d.wantTexts(t, "what comes", []any{"missed"}, r.texts)
 	return d
 }
 
@@ -262,7 +285,7 @@ func durableOfGo(t *testing.T, s *site) (d diff) {
 	s.publish(t, a.from, "missed")
 	s.jmsClient(t, a.clientID)
 	s.must(t, command{Op: "subscribe", Consumer: "c", Destination: &a.from.jms, Subscription: a.subscription, Durable: true})
-	d.want("what comes", []any{"missed"}, s.jmsTexts(t, "c"))
+	d.wantTexts(t, "what comes", []any{"missed"}, s.jmsTexts)
 	s.must(t, command{Op: "unsubscribe", Consumer: "c"})
 	s.must(t, command{Op: "delete-subscription", Subscription: a.subscription})
 	return d
@@ -283,7 +306,7 @@ func durableOfAnother(t *testing.T, s *site) (d diff) {
 	other, err := s.attach(t, a)
 	require.NoError(t, err)
 	s.publish(t, a.from, "next")
-	d.want("what comes", []any{"next"}, other.texts(t))
+	d.wantTexts(t, "what comes", []any{"next"}, other.texts)
 	return d
 }
 
@@ -301,7 +324,7 @@ func durableReselected(t *testing.T, s *site) (d diff) {
 	a.selector = "n < 2"
 	again := s.attachAgain(t, a)
 	s.publish(t, a.from, "next")
-	d.want("what comes", []any{"next"}, again.texts(t))
+	d.wantTexts(t, "what comes", []any{"next"}, again.texts)
 	return d
 }
 
@@ -355,7 +378,7 @@ func shared(t *testing.T, s *site, durable bool) (d diff) {
 		rs = append(rs, r)
 	}
 	s.publish(t, a.from, sharedTexts...)
-	d.share(rs[0].texts(t), rs[1].texts(t))
+	d.share(t, rs[0].texts, rs[1].texts)
 	return d
 }
 
@@ -374,7 +397,7 @@ func sharedInConnection(t *testing.T, s *site) (d diff) {
 	other, err := second.attach(t, a)
 	require.NoError(t, err)
 	s.publish(t, a.from, sharedTexts...)
-	d.share(one.texts(t), other.texts(t))
+	d.share(t, one.texts, other.texts)
 	return d
 }
 
@@ -392,14 +415,16 @@ func sharedWithJMS(t *testing.T, s *site) (d diff) {
 		return d
 	}
 	s.publish(t, a.from, sharedTexts...)
-	d.share(r.texts(t), s.jmsTexts(t, "c"))
+	d.share(t, r.texts, s.jmsTexts)
 	return d
 }
 
 var sharedTexts = []string{"0", "1", "2", "3", "4", "5", "6", "7", "8", "9"}
 
 // share notes messages of sharedTexts that do not arrive exactly once, or a consumer without any.
-func (d *diff) share(one, other []any) {
+func (d *diff) share(t *testing.T, readOne, readOther textReader) {
+	got := gather(t, len(sharedTexts), readOne, readOther)
+	one, other := got[0], got[1]
 	times := map[any]int{}
 	for _, m := range append(append([]any{}, one...), other...) {
 		times[m]++
@@ -422,7 +447,7 @@ func selectorByKey(t *testing.T, s *site) (d diff) {
 	}
 	r, err := s.client.attach(t, attaching{from: q, selector: "n = 2"})
 	require.NoError(t, err)
-	d.want("what comes", []any{"2"}, r.texts(t))
+	d.wantTexts(t, "what comes", []any{"2"}, r.texts)
 	d.want("that the answer names it", true, r.LinkSourceFilterValue("jms-selector") != nil)
 	return d
 }
@@ -435,7 +460,7 @@ func selectorOfTopic(t *testing.T, s *site, selector string) (d diff) {
 		return d
 	}
 	s.publish(t, topic, "one")
-	d.want("what comes", []any{"one"}, s.jmsTexts(t, "c"))
+	d.wantTexts(t, "what comes", []any{"one"}, s.jmsTexts)
 	return d
 }
 
@@ -465,7 +490,7 @@ func noLocal(t *testing.T, s *site) (d diff) {
 	}
 	r.client.send(t, s.producer(a.from), text("own"))
 	s.publish(t, a.from, "another's")
-	d.want("what comes", []any{"another's"}, r.texts(t))
+	d.wantTexts(t, "what comes", []any{"another's"}, r.texts)
 	return d
 }
 
@@ -478,11 +503,11 @@ func browse(t *testing.T, s *site) (d diff) {
 		d.refused("the browser", err)
 		return d
 	}
-	d.want("what the browser sees", []any{"1", "2"}, b.texts(t))
+	d.wantTexts(t, "what the browser sees", []any{"1", "2"}, b.texts)
 	require.NoError(t, b.client.conn.Close())
 	r, err := s.attach(t, attaching{from: q})
 	require.NoError(t, err)
-	d.want("what is left", []any{"1", "2"}, r.texts(t))
+	d.wantTexts(t, "what is left", []any{"1", "2"}, r.texts)
 	return d
 }
 
@@ -511,7 +536,7 @@ func temporaryTopic(t *testing.T, s *site) (d diff) {
 	require.NoError(t, s.writer().SetReplyTo(request, topic))
 	s.client.send(t, s.producer(requests), request)
 	s.must(t, command{Op: "reply", Destination: &requests.jms, message: message{Body: ptr(jms("a reply")), DeliveryMode: s.jmsMode()}})
-	d.want("what comes", []any{"a reply"}, r.texts(t))
+	d.wantTexts(t, "what comes", []any{"a reply"}, r.texts)
 	return d
 }
 
@@ -640,19 +665,19 @@ func openDurable(t *testing.T, s *site) (d diff) {
 	s.publish(t, a.from, "for JMS")
 	s.jmsClient(t, a.clientID)
 	s.must(t, subscribe)
-	d.want("what JMS gets", []any{"for JMS"}, s.jmsTexts(t, "c"))
+	d.wantTexts(t, "what JMS gets", []any{"for JMS"}, s.jmsTexts)
 	s.must(t, command{Op: "unsubscribe", Consumer: "c"})
 	s.must(t, command{Op: "close"})
 	s.publish(t, a.from, "for Go")
 
 	o, err = s.openConsumer(t, a, 10)
 	require.NoError(t, err)
-	d.want("what Go gets", []any{"for Go"}, o.texts(t))
+	d.wantTexts(t, "what Go gets", []any{"for Go"}, o.texts)
 	o.end(t, o.Unsubscribe)
 	s.publish(t, a.from, "for nobody")
 	s.jmsClient(t, a.clientID)
 	s.must(t, subscribe)
-	d.want("what JMS gets after Go's unsubscribe", []any{}, s.jmsTexts(t, "c"))
+	d.wantTexts(t, "what JMS gets after Go's unsubscribe", []any{}, s.jmsTexts)
 	s.must(t, command{Op: "unsubscribe", Consumer: "c"})
 	s.must(t, command{Op: "delete-subscription", Subscription: a.subscription})
 	return d
@@ -679,7 +704,7 @@ func openUndecodable(t *testing.T, s *site) (d diff) {
 	o, err = s.openConsumer(t, a, 10)
 	require.NoError(t, err)
 	s.publish(t, a.from, "next")
-	d.want("what comes", []any{"next"}, o.texts(t))
+	d.wantTexts(t, "what comes", []any{"next"}, o.texts)
 	o.end(t, o.Unsubscribe)
 	return d
 }
@@ -694,7 +719,7 @@ func openShared(t *testing.T, s *site) (d diff) {
 	}
 	s.must(t, command{Op: "subscribe", Consumer: "c", Destination: &a.from.jms, Subscription: a.subscription, Durable: true, Shared: true})
 	s.publish(t, a.from, sharedTexts...)
-	d.share(o.texts(t), s.jmsTexts(t, "c"))
+	d.share(t, o.texts, s.jmsTexts)
 
 	// Go leaves, JMS leaves, and the next message waits for Go.
 	o.end(t, o.Leave)
@@ -702,7 +727,7 @@ func openShared(t *testing.T, s *site) (d diff) {
 	s.publish(t, a.from, "missed")
 	o, err = s.openConsumer(t, a, 10)
 	require.NoError(t, err)
-	d.want("what waited", []any{"missed"}, o.texts(t))
+	d.wantTexts(t, "what waited", []any{"missed"}, o.texts)
 	o.end(t, o.Unsubscribe)
 	return d
 }
@@ -717,7 +742,7 @@ func openSelector(t *testing.T, s *site) (d diff) {
 	for _, n := range []int32{1, 2} {
 		s.app.send(t, q.jms, message{Body: ptr(jms(fmt.Sprint(n))), Properties: []property{{"n", jms(n)}}, DeliveryMode: s.jmsMode()})
 	}
-	d.want("what comes", []any{"2"}, o.texts(t))
+	d.wantTexts(t, "what comes", []any{"2"}, o.texts)
 	o.end(t, o.Leave)
 	return d
 }
@@ -731,7 +756,7 @@ func openNoLocal(t *testing.T, s *site) (d diff) {
 	}
 	o.client.send(t, s.producer(a.from), text("own"))
 	s.publish(t, a.from, "another's")
-	d.want("what comes", []any{"another's"}, o.texts(t))
+	d.wantTexts(t, "what comes", []any{"another's"}, o.texts)
 	o.end(t, o.Leave)
 	return d
 }
@@ -744,11 +769,11 @@ func openBrowser(t *testing.T, s *site) (d diff) {
 		d.refusedBefore(err)
 		return d
 	}
-	d.want("what the browser sees", []any{"1", "2"}, o.texts(t))
+	d.wantTexts(t, "what the browser sees", []any{"1", "2"}, o.texts)
 	o.end(t, o.Leave)
 	r, err := s.openConsumer(t, attaching{from: q}, 10)
 	require.NoError(t, err)
-	d.want("what is left", []any{"1", "2"}, r.texts(t))
+	d.wantTexts(t, "what is left", []any{"1", "2"}, r.texts)
 	r.end(t, r.Leave)
 	return d
 }
@@ -766,7 +791,7 @@ func openTemporary(t *testing.T, s *site, kind amqpjms.DestinationKind) (d diff)
 	require.NoError(t, s.writer().SetReplyTo(request, o.Destination))
 	s.client.send(t, s.producer(requests), request)
 	s.must(t, command{Op: "reply", Destination: &requests.jms, message: message{Body: ptr(jms("a reply")), DeliveryMode: s.jmsMode()}})
-	d.want("what comes", []any{"a reply"}, o.texts(t))
+	d.wantTexts(t, "what comes", []any{"a reply"}, o.texts)
 	o.end(t, o.Leave)
 	return d
 }

@@ -88,7 +88,7 @@ func returnedToGo(t *testing.T, s *site, end ending, count int32) (d diff) {
 func returnedToJMS(t *testing.T, s *site, end ending, count int32) (d diff) {
 	q := s.node(t, "queue")
 	require.NoError(t, takeAndReturn(t, s, q, end, &d).Close(t.Context()))
-	got := s.must(t, command{Op: "receive", Destination: &q.jms, Timeout: ptr[int64](1000)}).Message
+	got := s.must(t, command{Op: "receive", Destination: &q.jms}).Message
 	d.want("that it comes", true, got != nil)
 	if got != nil {
 		d.want("JMSXDeliveryCount", jms(count), got.Special["JMSXDeliveryCount"].Value)
