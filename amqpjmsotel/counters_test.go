@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/amqpjms/amqpjms"
 	"github.com/amqpjms/amqpjms/amqpjmsotel"
+	"github.com/amqpjms/amqpjms/amqpjmstest"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -34,6 +36,44 @@ func TestCountersDoNotFallWhenAConsumerEnds(t *testing.T) {
 		require.Equal(t, 2.0, handled())
 		r.send("stays")
 		require.Equal(t, 3.0, handled())
+	})
+}
+
+// A counter that grew with each collection would make an alert such as SendsFailOrWait fire for good after one failure. Each
+// kind of event happens a different number of times, so that no counter can stand in for another.
+func TestEveryCounterHasItsValueInEveryCollection(t *testing.T) {
+	withRig(t, amqpjmsotel.Options{}, func(t *testing.T, r *rig) {
+		go r.Consume(r.ctx, from("orders"), &amqpjms.ConsumeOptions{Attempts: 6}, func(_ context.Context, v amqpjms.View) error {
+			if text, _ := v.Text(); text.Or("") == "poison" {
+				return io.EOF
+			}
+			return nil
+		})
+		r.broker.Fail(queue("missing"), amqpjmstest.Missing)
+		for round := 1.0; round <= 3; round++ {
+			r.broker.Cut()
+			synctest.Sleep(time.Minute)
+			for _, text := range strings.Fields("poison poison a b c") {
+				_, err := r.Send(r.ctx, to("orders"), amqpjms.NewText(text))
+				require.NoError(t, err)
+			}
+			for range 3 {
+				_, err := r.Send(r.ctx, to("missing"), amqpjms.NewText("a"))
+				require.ErrorIs(t, err, amqpjms.ErrNotSent)
+			}
+			for range 4 {
+				require.ErrorIs(t, r.sendWithoutAnswer("orders"), amqpjms.ErrOutcomeUnknown)
+			}
+			synctest.Sleep(time.Minute)
+			for range 2 {
+				for name, inEachRound := range map[string]float64{"reconnects": 1, "sent": 5, "not_sent": 3, "outcome_unknown": 4} {
+					require.Equal(t, map[string]float64{"": round * inEachRound}, r.metric("amqpjms.client."+name), name)
+				}
+				for name, inEachRound := range map[string]float64{"handled": 3 + 4, "retried": 10, "given_up": 2} {
+					require.Equal(t, map[string]float64{"orders": round * inEachRound}, r.metric("amqpjms.consumer."+name), name)
+				}
+			}
+		}
 	})
 }
 
