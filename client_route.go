@@ -219,6 +219,7 @@ func (m *management) open(session *amqp.Session) error {
 		}
 	}
 	from := k.withPeer(Consumer{Destination: Destination{Kind: TemporaryQueue}, PreSettled: true})
+	from.Peer.TemporaryQueues = true // Artemis has them, even if ClientOptions.Peer does not list them
 	m.replies.session, m.replies.Destination = session, from.Destination
 	ctx, cancel := context.WithTimeout(k.ctx, connectLimit)
 	defer cancel()
