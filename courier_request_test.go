@@ -242,7 +242,6 @@ func TestCourierReplyGivesUpOnARequesterThatKeepsRefusing(t *testing.T) {
 	}
 }
 
-// The condition of a closed connection is not about the reply's queue.
 // The error ends the connection, or a session with two messages in flight. So it may be about another message.
 func TestCourierBlamesNoMessageForAnErrorThatOthersShare(t *testing.T) {
 	const end, closing, tooLarge = 0x17, 0x18, "amqp:link:message-size-exceeded"

@@ -111,7 +111,11 @@ func ubyteKind(t *testing.T, s *site) (d diff) {
 	s.client.send(t, s.producer(q), text("good"))
 	var got []string
 	for range 2 {
-		v := s.must(t, command{Op: "receive", Destination: &q.jms, Timeout: ptr(int64(1000))}).Message
+		limit := time.Second
+		if !slices.Contains(got, jms("good").String()) { // the last that was sent
+			limit = s.patienceFor(true, "nor what is behind it", limit)
+		}
+		v := s.must(t, command{Op: "receive", Destination: &q.jms, Timeout: new(limit.Milliseconds())}).Message
 		if v == nil {
 			break
 		}
@@ -168,7 +172,7 @@ func groupClosed(t *testing.T, s *site, seq int32) (d diff) {
 	owner.accept(t, owner.next(t))
 	other := manual(1)
 	send(amqpjms.Opt[int32]{})
-	if m := other.take(t, time.Second); m.Message != nil {
+	if m := other.take(t, s.patienceFor(false, "another consumer gets the next message", time.Second)); m.Message != nil {
 		other.accept(t, m)
 		d.note("another consumer gets the next message")
 	}

@@ -82,6 +82,15 @@ func onEach(t *testing.T, brokers ...broker) {
 	}
 }
 
+// patienceFor returns how long a feature waits for a message, so that a pause of the broker is not taken for a loss. comes says
+// whether the message should come, and otherwise is the note for the opposite. It returns short if none is expected on this broker.
+func (s *site) patienceFor(comes bool, otherwise string, short time.Duration) time.Duration {
+	if comes != strings.Contains(s.broker.differsIn(feature{name: s.name}).diff, otherwise) {
+		return patience
+	}
+	return short
+}
+
 // judge compares the differences with the known ones, and returns the cell.
 func judge(t testing.TB, known instead, seen diff) string {
 	t.Helper()

@@ -29,6 +29,7 @@ func TestLeaveDeletesTemporaryQueue(t *testing.T) {
 		require.NoError(t, o.Leave(patiently(t)))
 
 		// A broker may refuse the link, or create an empty queue of that name.
+		isBrokerJ := s.broker.product == brokerJ().product
 		remains := func(c *client) bool {
 			again, err := amqpjms.Consumer{Peer: s.broker.peer, Destination: q.destination}.Open(patiently(t), c.conn, 1, 1)
 			if err != nil {
@@ -36,10 +37,10 @@ func TestLeaveDeletesTemporaryQueue(t *testing.T) {
 				return false
 			}
 			r := receiver{Receiver: again.Receiver, tap: c.tap}
-			return r.take(t, 2*time.Second).Message != nil
+			return r.take(t, max(waitFor(isBrokerJ), 2*time.Second)).Message != nil
 		}
 		// Broker-J keeps it until the connection ends.
-		assert.Equal(t, s.broker.product == brokerJ().product, remains(o.client), "the message remains")
+		assert.Equal(t, isBrokerJ, remains(o.client), "the message remains")
 	}, installed()...)
 }
 

@@ -175,7 +175,7 @@ func TestSendToFullAddress(t *testing.T) {
 			var remote *amqp.Error
 			require.ErrorAs(t, err, &remote)
 			assert.Contains(t, remote.Description, "is full")
-			assert.Equal(t, sent, s.left(t, q))
+			assert.Equal(t, sent, s.left(t, q, sent))
 			return
 		}
 	}

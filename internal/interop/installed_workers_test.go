@@ -149,7 +149,7 @@ func TestRunLogsFailure(t *testing.T) {
 				return amqpjms.Permanent(errOutOfStock)
 			})
 			assert.Contains(t, log.tail(), errOutOfStock.Error())
-			assert.Zero(t, s.left(t, q), "messages in the queue")
+			assert.Zero(t, s.left(t, q, 0), "messages in the queue")
 
 			var own amqp.ReceiverOptions
 			if s.broker.peer.Selects { // other tests use this dead-letter queue too
@@ -196,7 +196,7 @@ func TestRunHandlesPreSettledBeforeStopping(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 			return nil
 		})
-		assert.Equal(t, 50, handled+s.left(t, q), "%d handled, and those in the queue", handled)
+		assert.Equal(t, 50, handled+s.left(t, q, 50-handled), "%d handled, and those in the queue", handled)
 	})
 }
 
@@ -241,6 +241,6 @@ func TestRunSkipsExpired(t *testing.T) {
 			return nil
 		})
 		assert.Equal(t, []int{0, 0}, handled)
-		assert.Zero(t, s.left(t, q), "messages in the queue")
+		assert.Zero(t, s.left(t, q, 0), "messages in the queue")
 	})
 }

@@ -172,7 +172,7 @@ type textReader func(*testing.T) []any
 func gather(t *testing.T, n int, readers ...textReader) [][]any {
 	t.Helper()
 	got := slices.Repeat([][]any{{}}, len(readers))
-	for ctx := patiently(t); ; {
+	for ctx := limitedTo(t, patience); ; {
 		for i, read := range readers {
 			got[i] = append(got[i], read(t)...)
 		}
@@ -344,9 +344,7 @@ func durableTwice(t *testing.T, s *site) (d diff) {
 		d.note("a second consumer is taken")
 	}
 	s.publish(t, a.from, "next")
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-	defer cancel()
-	if _, err := r.Receive(ctx, nil); err != nil {
+	if _, err := r.Receive(limitedTo(t, s.patienceFor(true, "the first one is refused", time.Second)), nil); err != nil {
 		d.refused("the first one", err)
 	}
 	return d
@@ -581,7 +579,7 @@ func rejected(t *testing.T, s *site) (d diff) {
 	q := s.node(t, "queue")
 	reject := func(ctx context.Context, r *receiver, m *amqp.Message) error { return r.RejectMessage(ctx, m, nil) }
 	require.NoError(t, takeAndReturn(t, s, q, reject, &d).Close(t.Context()))
-	if m := s.open(t, q).take(t, time.Second/2); m.Message != nil {
+	if m := s.open(t, q).take(t, s.patienceFor(false, "it comes again", time.Second/2)); m.Message != nil {
 		d.note("it comes again, JMSXDeliveryCount %d", m.view.DeliveryCount())
 	}
 	return d

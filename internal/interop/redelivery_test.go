@@ -72,7 +72,7 @@ func returnedToGo(t *testing.T, s *site, end ending, count int32) (d diff) {
 	q := s.node(t, "queue")
 	r := takeAndReturn(t, s, q, end, &d)
 	require.NoError(t, r.IssueCredit(1))
-	got := r.take(t, 300*time.Millisecond)
+	got := r.take(t, s.patienceFor(count > 0, "that it comes again is", 300*time.Millisecond))
 	comes := got.Message != nil
 	d.want("that it comes again", count > 0, comes)
 	if comes {
@@ -88,7 +88,8 @@ func returnedToGo(t *testing.T, s *site, end ending, count int32) (d diff) {
 func returnedToJMS(t *testing.T, s *site, end ending, count int32) (d diff) {
 	q := s.node(t, "queue")
 	require.NoError(t, takeAndReturn(t, s, q, end, &d).Close(t.Context()))
-	got := s.must(t, command{Op: "receive", Destination: &q.jms}).Message
+	limit := s.patienceFor(true, "that it comes is false", time.Second)
+	got := s.must(t, command{Op: "receive", Destination: &q.jms, Timeout: new(limit.Milliseconds())}).Message
 	d.want("that it comes", true, got != nil)
 	if got != nil {
 		d.want("JMSXDeliveryCount", jms(count), got.Special["JMSXDeliveryCount"].Value)

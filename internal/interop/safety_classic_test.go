@@ -13,7 +13,7 @@ import (
 // only read them, and "writer" may also write to ActiveMQ.DLQ, but not create it.
 const classicRights = `
 <!-- inside <transportConnectors> -->
-<transportConnector name="amqp" uri="amqp://127.0.0.1:5672"/>
+<transportConnector name="amqp" uri="amqp://0.0.0.0:5672"/>
 <!-- inside <plugins> -->
 <simpleAuthenticationPlugin anonymousAccessAllowed="true" anonymousGroup="operators"><users>
   <authenticationUser username="shop" password="secret" groups="shop"/>

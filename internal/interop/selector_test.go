@@ -126,7 +126,7 @@ func selectByGo(t *testing.T, s *site, one, other selection) (d diff) {
 		require.NoError(t, err)
 		limit := 200 * time.Millisecond
 		if s.takes(x.message) {
-			limit = time.Second
+			limit = s.patienceFor(true, x.selector+" selects nothing", time.Second)
 		}
 		got := r.take(t, limit)
 		switch {

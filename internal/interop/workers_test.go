@@ -261,13 +261,13 @@ func counted(n int, pick func(i int) int) func() (parcel, bool) {
 	}
 }
 
-// left counts the messages left in a queue.
-func (s *site) left(t testing.TB, q node) (n int) {
+// left counts the messages left in a queue. It waits patiently for as many as expected.
+func (s *site) left(t testing.TB, q node, expected int) (n int) {
 	t.Helper()
 	l := s.line(t, q, 100)
 	defer l.leave(t)
 	for {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), waitFor(n < expected))
 		m, err := l.Receive(ctx, nil)
 		cancel()
 		if errors.Is(err, context.DeadlineExceeded) {
@@ -515,7 +515,7 @@ func inOrder(t *testing.T, s *site, q node, load workload) (o ordered) {
 		}
 		o.note("%s", line)
 	}
-	o.want("what is left", 0, s.left(t, q))
+	o.want("what is left", 0, s.left(t, q, 0))
 	o.want("how many connections were not cut", 0, len(cuts))
 	return o
 }
@@ -596,7 +596,7 @@ func stuck(t *testing.T, s *site, q node) (l latencies) {
 	cancel()
 	require.ErrorIs(t, <-ended, context.Canceled)
 	line.leave(t)
-	require.Zero(t, s.left(t, q))
+	require.Zero(t, s.left(t, q, 0))
 	return l
 }
 
@@ -670,7 +670,7 @@ func shutDown(t *testing.T, s *site, q node, messages int) (o stopped) {
 	if o.took > grace {
 		o.note("Run returned after %v", o.took)
 	}
-	o.want("what is left", 0, s.left(t, q))
+	o.want("what is left", 0, s.left(t, q, 0))
 	return o
 }
 
@@ -709,7 +709,7 @@ func (l *line) take(t *testing.T, n int) (ms []*amqp.Message) {
 	t.Helper()
 	require.NoError(t, l.IssueCredit(uint32(n)))
 	for range n {
-		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		m, err := l.Receive(ctx, nil)
 		cancel()
 		if errors.Is(err, context.DeadlineExceeded) {
