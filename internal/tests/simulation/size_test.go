@@ -2,5 +2,5 @@
 
 package simulation
 
-// fullSeeds is the number of seeds in make unit.
+// fullSeeds is the number of seeds in make unit and make test-seeds.
 const fullSeeds = 250
