@@ -125,13 +125,16 @@ func (r *routeChecks) end(queue Destination, answer route) {
 	delete(r.questions, queue)
 }
 
+// maxPause is the longest pause of the questions.
+const maxPause = time.Hour
+
 // fail ends all questions, and pauses them for twice as long as the last time.
 func (r *routeChecks) fail(err error) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.pause = min(max(2*r.pause, 10*time.Second), time.Hour)
+	r.pause = min(max(2*r.pause, 10*time.Second), maxPause)
 	if mayNotAsk(err) { // the broker may audit each refusal
-		r.pause = time.Hour
+		r.pause = maxPause
 	}
 	r.resumesAt = time.Now().Add(r.pause)
 	for _, ended := range r.questions {
@@ -180,9 +183,10 @@ func (k *connection) askInTurn(ctx context.Context, session *amqp.Session) {
 	if len(r.waiting()) == 0 { // the previous turn has ended them
 		return
 	}
-	m := management{conn: k}
-	defer m.close()
-	err := m.open(session)
+	m, err := k.openManagement(session)
+	if m != nil {
+		defer m.close()
+	}
 	if err == nil {
 		err = m.answer(r.waiting()...)
 	}
@@ -204,14 +208,40 @@ type management struct {
 	replies  clientReceiver
 }
 
-// open attaches the links. The address is the service's default. As a topic, it makes a broker with another address drop the
+// openManagement attaches the links. The caller closes the result unless it is nil, even after an error.
+//
+// If the broker answers too late, the attach goes on in the background, and then closes its links. go-amqp would leave a
+// canceled attach open for as long as the borrowed session lasts.
+func (k *connection) openManagement(session *amqp.Session) (*management, error) {
+	m, attached := &management{conn: k}, make(chan error)
+	waiting, giveUp := context.WithTimeout(k.ctx, connectLimit+leaveLimit)
+	defer giveUp()
+	k.spawn(&k.goroutines, func() {
+		ctx, cancel := context.WithTimeout(k.ctx, maxPause) // so that attaches without any answer do not pile up
+		defer cancel()
+		err := m.attach(ctx, session)
+		select {
+		case attached <- err:
+		case <-waiting.Done():
+			m.close()
+		}
+	})
+	select {
+	case err := <-attached:
+		return m, err
+	case <-waiting.Done():
+		return nil, errAttachUnanswered
+	}
+}
+
+// attach attaches the links. The address is the service's default. As a topic, it makes a broker with another address drop the
 // requests, instead of creating a queue for them.
-func (m *management) open(session *amqp.Session) error {
+func (m *management) attach(ctx context.Context, session *amqp.Session) error {
 	k := m.conn
 	m.requests = sender{to: Destination{Kind: Topic, Address: "activemq.management"}, conn: k, close: func() {}}
 	var errRequests error
 	var requests sync.WaitGroup
-	requests.Go(func() { errRequests = k.attachSender(k.ctx, session, &m.requests) })
+	requests.Go(func() { errRequests = k.attachSender(ctx, session, &m.requests) })
 	if !k.routes.hasAnswered.Load() { // so that a user who may not ask gets no second refusal
 		requests.Wait()
 		if errRequests != nil {
@@ -221,8 +251,6 @@ func (m *management) open(session *amqp.Session) error {
 	from := k.withPeer(Consumer{Destination: Destination{Kind: TemporaryQueue}, PreSettled: true})
 	from.Peer.TemporaryQueues = true // Artemis has them, even if ClientOptions.Peer does not list them
 	m.replies.session, m.replies.Destination = session, from.Destination
-	ctx, cancel := context.WithTimeout(k.ctx, connectLimit)
-	defer cancel()
 	l, options, err := from.receiverOptions(1, -1)
 	if err == nil {
 		err = k.attach(ctx, func(ctx context.Context) error { return m.replies.attach(ctx, l, options) })
