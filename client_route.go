@@ -183,10 +183,9 @@ func (k *connection) askInTurn(ctx context.Context, session *amqp.Session) {
 	if len(r.waiting()) == 0 { // the previous turn has ended them
 		return
 	}
-	m, err := k.openManagement(session)
-	if m != nil {
-		defer m.close()
-	}
+	m := management{conn: k}
+	defer m.close()
+	err := m.open(session)
 	if err == nil {
 		err = m.answer(r.waiting()...)
 	}
@@ -204,72 +203,88 @@ func (k *connection) askInTurn(ctx context.Context, session *amqp.Session) {
 // A management is a pair of links to Artemis's management service.
 type management struct {
 	conn     *connection
-	requests sender
-	replies  clientReceiver
+	requests *sender         // nil unless attached
+	replies  *clientReceiver // likewise
 }
 
-// openManagement attaches the links. The caller closes the result unless it is nil, even after an error.
-//
-// If the broker answers too late, the attach goes on in the background, and then closes its links. go-amqp would leave a
-// canceled attach open for as long as the borrowed session lasts.
-func (k *connection) openManagement(session *amqp.Session) (*management, error) {
-	m, attached := &management{conn: k}, make(chan error)
-	waiting, giveUp := context.WithTimeout(k.ctx, connectLimit+leaveLimit)
-	defer giveUp()
-	k.spawn(&k.goroutines, func() {
-		ctx, cancel := context.WithTimeout(k.ctx, maxPause) // so that attaches without any answer do not pile up
-		defer cancel()
-		err := m.attach(ctx, session)
-		select {
-		case attached <- err:
-		case <-waiting.Done():
-			m.close()
-		}
-	})
-	select {
-	case err := <-attached:
-		return m, err
-	case <-waiting.Done():
-		return nil, errAttachUnanswered
-	}
-}
-
-// attach attaches the links. The address is the service's default. As a topic, it makes a broker with another address drop the
+// open attaches the links. The address is the service's default. As a topic, it makes a broker with another address drop the
 // requests, instead of creating a queue for them.
-func (m *management) attach(ctx context.Context, session *amqp.Session) error {
+func (m *management) open(session *amqp.Session) error {
 	k := m.conn
-	m.requests = sender{to: Destination{Kind: Topic, Address: "activemq.management"}, conn: k, close: func() {}}
 	var errRequests error
 	var requests sync.WaitGroup
-	requests.Go(func() { errRequests = k.attachSender(ctx, session, &m.requests) })
+	requests.Go(func() {
+		s := &sender{to: Destination{Kind: Topic, Address: "activemq.management"}, conn: k, close: func() {}}
+		errRequests = m.attach(func(ctx context.Context) error { return k.attachSender(ctx, session, s) }, &management{conn: k, requests: s})
+		if errRequests == nil {
+			m.requests = s
+		}
+	})
 	if !k.routes.hasAnswered.Load() { // so that a user who may not ask gets no second refusal
 		requests.Wait()
 		if errRequests != nil {
 			return errRequests
 		}
 	}
-	from := k.withPeer(Consumer{Destination: Destination{Kind: TemporaryQueue}, PreSettled: true})
-	from.Peer.TemporaryQueues = true // Artemis has them, even if ClientOptions.Peer does not list them
-	m.replies.session, m.replies.Destination = session, from.Destination
-	l, options, err := from.receiverOptions(1, -1)
+	r := &clientReceiver{}
+	err := m.attach(func(ctx context.Context) error { return k.attachReplyQueue(ctx, session, r) }, &management{conn: k, replies: r})
 	if err == nil {
-		err = k.attach(ctx, func(ctx context.Context) error { return m.replies.attach(ctx, l, options) })
-	}
-	if err == nil {
-		m.replies.follow(k, options)
+		m.replies = r
 	}
 	requests.Wait()
 	return cmp.Or(errRequests, err)
+}
+
+func (k *connection) attachReplyQueue(ctx context.Context, session *amqp.Session, r *clientReceiver) error {
+	from := k.withPeer(Consumer{Destination: Destination{Kind: TemporaryQueue}, PreSettled: true})
+	from.Peer.TemporaryQueues = true // Artemis has them, even if ClientOptions.Peer does not list them
+	r.session, r.Destination = session, from.Destination
+	l, options, err := from.receiverOptions(1, -1)
+	if err == nil {
+		err = k.attach(ctx, func(ctx context.Context) error { return r.attach(ctx, l, options) })
+	}
+	if err == nil {
+		r.follow(k, options)
+	} else if r.Receiver != nil { // it is attached, but has no address
+		(&management{conn: k, replies: r}).close()
+	}
+	return err
+}
+
+// attach waits for f as long as for any attach. If the broker answers later, attach closes late, which has the link of f. It
+// cannot just cancel f, because go-amqp would leave that link open for as long as the borrowed session lasts.
+func (m *management) attach(f func(context.Context) error, late *management) error {
+	k, attached := m.conn, make(chan error)
+	waiting, giveUp := context.WithTimeout(k.ctx, connectLimit+leaveLimit)
+	defer giveUp()
+	k.spawn(&k.goroutines, func() {
+		ctx, cancel := context.WithTimeout(k.ctx, maxPause) // so that attaches without any answer do not pile up
+		defer cancel()
+		err := f(ctx)
+		select {
+		case attached <- err:
+		case <-waiting.Done():
+			if err == nil {
+				late.close()
+			}
+		}
+	})
+	select {
+	case err := <-attached:
+		return err
+	case <-waiting.Done():
+		return errAttachUnanswered
+	}
 }
 
 // close detaches the links at once, which deletes the reply queue. That queue counts toward the user's max-queues.
 func (m *management) close() {
 	defer m.conn.expectAnswer("detach")()
 	var links sync.WaitGroup
-	if m.requests.attached != nil {
+	if m.requests != nil {
 		links.Go(func() { _ = m.requests.attached.Close(m.conn.ctx) })
 	}
-	if m.replies.Receiver != nil {
+	if m.replies != nil {
 		links.Go(func() { _ = m.replies.Receiver.Close(m.conn.ctx) })
 	}
 	links.Wait()
