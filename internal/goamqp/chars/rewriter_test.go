@@ -1,4 +1,5 @@
 // This file tests the package through amqpjms.CharRewriter. The root's conn_test.go tries it with go-amqp.
+// Add no test inside package chars: go test would then compile amqpjms once more, against that variant.
 
 package chars_test
 
@@ -188,6 +189,34 @@ func TestCharRewriter(t *testing.T) {
 				require.Equalf(t, after(t, s), got, "%s: %s", c.name, s)
 				require.Equalf(t, c.counts, counts, "%s: %s", c.name, s)
 			}
+		}
+	}
+}
+
+// A delivery can end anywhere, and later deliveries reuse its state.
+func TestDeliveryLeavesNothingToLaterOnes(t *testing.T) {
+	// The message is a list of a string, a char and an array of chars. The letter s is also the format code of a char.
+	const message = "\x00\x53\x77\xc0\x13\x03" + "\xa1\x03sss" + "\x73\x00\x00\x00s" + "\xe0\x06\x01\x73\x00\x00\x00s"
+	transfer := func(handle int, more bool, payload string) string {
+		flag := "42"
+		if more {
+			flag = "41"
+		}
+		return frame(t, 0, fmt.Sprintf("00 53 14 c0 08 06 52 %02x 40 40 40 40 %s %x", handle, flag, payload))
+	}
+	later := transfer(1, true, message[:9]) + transfer(2, true, message[:4]) + transfer(3, false, message) +
+		transfer(1, false, message[9:]) + transfer(2, false, message[4:])
+	laterAfter := func(earlier string) []byte {
+		first, counted := rewritten(t, unhexed(t, amqpHeader+earlier), false, atOnce)
+		all, counts := rewritten(t, unhexed(t, amqpHeader+earlier+later), false, atOnce)
+		require.EqualValues(t, 6, counts.values-counted.values, "after %s", earlier)
+		return all[len(first):]
+	}
+	want := laterAfter("")
+	for n := range len(message) + 1 {
+		for _, start := range []string{message[:n], message[:n] + "\x3f"} { // 0x3f is an invalid format code
+			require.Equal(t, want, laterAfter(transfer(0, false, start)), "after %x in one frame", start)
+			require.Equal(t, want, laterAfter(transfer(0, true, start)+transfer(0, false, "")), "after %x in two frames", start)
 		}
 	}
 }
