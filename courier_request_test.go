@@ -112,10 +112,14 @@ func TestCourierReplyAsksForAQueueOnlyIfTheRequestDoes(t *testing.T) {
 			return amqptest.Answer{}
 		}}
 		c := dialCourier(t, broker.Dial())
-		for kind, want := range map[DestinationKind][]string{Queue: {"queue"}, UnknownKind: nil, Topic: nil, TemporaryQueue: nil} {
+		for kind, want := range map[DestinationKind][]string{Queue: {"queue"}, TemporaryTopic: {"temporary-topic"}, UnknownKind: nil, Topic: nil, TemporaryQueue: nil} {
 			require.NoError(t, c.Reply(t.Context(), requestFrom("replies"+strconv.Itoa(int(kind)), kind), &amqp.Message{Value: "a"}))
 			assert.Equal(t, want, got, kind)
 		}
+		for _, kind := range []DestinationKind{UnknownKind, Queue} {
+			require.NoError(t, c.Reply(t.Context(), requestFrom("shared", kind), &amqp.Message{Value: "a"}))
+		}
+		assert.Equal(t, []string{"queue"}, got, "the link of the first reply does not serve the second")
 	})
 }
 
@@ -189,20 +193,52 @@ func TestCourierReplyAttachesToNoAddressOfRabbitMQ(t *testing.T) {
 	})
 }
 
-// RabbitMQ would end the link, the session or the connection for either reply.
+func TestCourierReplyAddsABodyOnlyIfRabbitMQNeedsOne(t *testing.T) {
+	for _, row := range []struct {
+		greet func(amqptest.Login) amqptest.Greeting
+		reply amqp.Message
+		body  string
+	}{
+		{nil, amqp.Message{}, ""},
+		{greetAsRabbitMQ41, amqp.Message{}, "\x00\x53\x77\x40"},
+		{greetAsRabbitMQ41, amqp.Message{Value: "a"}, "\x00\x53\x77\xa1\x01a"},
+		{greetAsRabbitMQ41, amqp.Message{Data: [][]byte{{'a'}}}, "\x00\x53\x75\xa0\x01a"},
+		{greetAsRabbitMQ41, amqp.Message{Sequence: [][]any{{}}}, "\x00\x53\x76\x45"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var raw RawMessage
+			broker := &amqptest.Broker{Greet: row.greet, Outcome: func(_ string, encoded []byte) []byte {
+				assert.NoError(t, raw.Parse(encoded))
+				return amqptest.Accepted()
+			}}
+			require.NoError(t, dialCourier(t, broker.Dial()).Reply(t.Context(), requestFrom("replies", Queue), &row.reply))
+			assert.Equal(t, row.body, string(raw.Body))
+		})
+	}
+}
+
+// RabbitMQ releases a reply whose queue is gone, and rejects one whose queue is full.
+func TestCourierReplyOnRabbitMQFailsOnlyForAQueueThatExists(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		logged, outcome := defaultLog(t), amqptest.Rejected()
+		c := dialCourier(t, (&amqptest.Broker{Greet: greetAsRabbitMQ41, Outcome: func(string, []byte) []byte { return outcome }}).Dial())
+		assert.ErrorIs(t, answerOn(t.Context(), c, "full"), ErrNotAccepted)
+		assert.Empty(t, logged())
+
+		outcome = amqptest.Released()
+		assert.NoError(t, answerOn(t.Context(), c, "gone"))
+		assert.Contains(t, logged(), "WARN amqpjms: reply dropped, no queue has that name")
+	})
+}
+
+// RabbitMQ would end the link, the session or the connection for this reply.
 func TestCourierReplySendsNothingFatal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var raw RawMessage
-		broker := &amqptest.Broker{Greet: greetAsRabbitMQ41, Outcome: func(_ string, encoded []byte) []byte {
-			assert.NoError(t, raw.Parse(encoded))
-			assert.NotEmpty(t, raw.Body)
-			return amqptest.Accepted()
-		}}
+		broker := &amqptest.Broker{Greet: greetAsRabbitMQ41}
 		c := dialCourier(t, broker.Dial())
-		require.NoError(t, c.Reply(t.Context(), requestFrom("replies", Queue), new(amqp.Message)))
 		err := c.Reply(t.Context(), requestFrom("replies", Queue), &amqp.Message{Annotations: amqp.Annotations{"note": "a"}, Data: [][]byte{{'a'}}, Value: "a"})
 		assert.ErrorIs(t, err, ErrUnsendable)
-		assert.Equal(t, 1, framesNamed(broker, "transfer"))
+		assert.Zero(t, framesNamed(broker, "transfer"))
 	})
 }
 
@@ -230,7 +266,9 @@ func TestCourierReplyGivesUpOnARequesterThatKeepsRefusing(t *testing.T) {
 					require.NotErrorIs(t, err, ErrPermanent)
 					time.Sleep(10 * time.Second)
 				}
-				assert.Equal(t, row.givesUp, errors.Is(reply(), ErrPermanent))
+				err := reply()
+				assert.Equal(t, row.givesUp, errors.Is(err, ErrPermanent))
+				assert.ErrorContains(t, err, row.condition)
 
 				refusal := outcome
 				outcome = amqptest.Accepted()
@@ -398,7 +436,7 @@ func TestCourierReplyLeavesNothingBehind(t *testing.T) {
 
 // echoing returns a broker that returns each request as its reply, a second later, and a function that asks it.
 func echoing(t *testing.T) (*amqptest.Broker, func(limit time.Duration, m *amqp.Message) (*amqp.Message, error)) {
-	broker := &amqptest.Broker{Sessions: 3}
+	broker := &amqptest.Broker{Product: announcedArtemis, Sessions: 3}
 	broker.Outcome = func(_ string, encoded []byte) []byte {
 		var request amqp.Message
 		if request.UnmarshalBinary(encoded) == nil {
@@ -456,6 +494,43 @@ func TestCourierRequestChangesOnlyItsCopy(t *testing.T) {
 	})
 }
 
+func TestCourierRequestThatCannotBeSentFailsAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker := &amqptest.Broker{Outcome: func(string, []byte) []byte { return amqptest.Released() }}
+		conn, session := dialOwn(t, broker.Dial())
+		sender := must(Producer{Destination: Queue.Named("prices")}.Open(t.Context(), session))
+		c, began := NewCourier(conn), time.Now()
+		ask := func(c *Courier, s *amqp.Sender) error {
+			_, err := c.Request(endingIn(t, time.Minute), s, &amqp.Message{Value: "a"})
+			return err
+		}
+		assert.ErrorIs(t, ask(c, sender), ErrReleased)
+		assert.ErrorIs(t, ask(c, nil), ErrNotSent)
+		assert.ErrorIs(t, ask(nil, sender), ErrNotSent)
+		assert.ErrorContains(t, (*Courier)(nil).Close(t.Context()), "NewCourier")
+		assert.Zero(t, time.Since(began))
+		for id := range c.replies.waiting.Range {
+			t.Errorf("the Courier still keeps the request %v", id)
+		}
+	})
+}
+
+func TestCourierWarnsOnceOfRepliesWithAWrongID(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		logged := defaultLog(t)
+		broker, ask := echoing(t)
+		reply := must(ask(time.Minute, &amqp.Message{Value: "a"}))
+		for _, row := range []struct {
+			id       any
+			warnings int
+		}{{reply.Properties.CorrelationID, 0}, {"wrong", 1}, {"wrong too", 1}, {nil, 2}, {nil, 2}} {
+			broker.Publish(*reply.Properties.ReplyTo, must((&amqp.Message{Properties: &amqp.MessageProperties{CorrelationID: row.id}, Value: "a"}).MarshalBinary()))
+			synctest.Wait()
+			assert.Equal(t, row.warnings, strings.Count(logged(), "WARN amqpjms: reply dropped"), row.id)
+		}
+	})
+}
+
 func TestCourierRequestAfterItsQueueIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		broker, ask := echoing(t)
@@ -468,6 +543,7 @@ func TestCourierRequestAfterItsQueueIsLost(t *testing.T) {
 			began := time.Now()
 			_, err = ask(time.Hour, &amqp.Message{Value: "a"})
 			require.ErrorIs(t, err, ErrOutcomeUnknown)
+			require.True(t, errors.As(err, new(*amqp.LinkError)) || errors.As(err, new(*amqp.ConnError)), err)
 			require.Equal(t, time.Millisecond, time.Since(began))
 		}
 		_, err = ask(time.Hour, &amqp.Message{Value: "a"})
@@ -634,8 +710,8 @@ func TestCourierBelievesASizeErrorOnlyForALoneMessage(t *testing.T) {
 					err := c.Reply(t.Context(), requestFrom("replies", Queue), &amqp.Message{Value: "a"})
 					assert.Equal(t, together == 1, errors.Is(err, ErrUnsendable), err)
 				})
+				synctest.Wait() // so that the first is alone when it begins
 			}
-			synctest.Wait()
 			broker.CloseWith("replies", amqptest.Failure("amqp:link:message-size-exceeded", nil))
 			replies.Wait()
 		})

@@ -3,6 +3,7 @@ package amqpjms
 import (
 	"context"
 	"errors"
+	"log"
 	"log/slog"
 	"math"
 	"net"
@@ -25,6 +26,19 @@ var errNoStock = errors.New("out of stock")
 func dialCourier(t *testing.T, socket net.Conn) *Courier {
 	conn, _ := dialOwn(t, socket)
 	return NewCourier(conn)
+}
+
+// defaultLog records slog's default output until the test ends, which must therefore not be a parallel one. Call the result
+// only while nothing logs.
+func defaultLog(t *testing.T) (logged func() string) {
+	var text strings.Builder
+	output, level := log.Writer(), slog.SetLogLoggerLevel(slog.LevelInfo)
+	log.SetOutput(&text)
+	t.Cleanup(func() {
+		slog.SetLogLoggerLevel(level)
+		log.SetOutput(output)
+	})
+	return text.String
 }
 
 // fromOrders returns m as a consumer of the queue orders receives it.
@@ -112,14 +126,20 @@ func TestCourierDeadLetterOutlastsAnOutage(t *testing.T) {
 		t.Run(fault, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				broker := failingLetters(t, fault)
-				c := dialCourier(t, broker.Dial())
+				c, logged := dialCourier(t, broker.Dial()), defaultLog(t)
 				send := func(ctx context.Context) error {
 					return c.DeadLetter(ctx, fromOrders(t, Peer{}, &amqp.Message{Value: "a"}), Queue.Named("dead"), errNoStock)
 				}
 				require.ErrorIs(t, send(endingIn(t, time.Minute)), context.DeadlineExceeded)
 				require.Empty(t, broker.Messages("dead"))
+				assert.Regexp(t, "ERROR amqpjms: cannot move a message .*orders.*dead.*out of stock", logged())
+				assert.NotContains(t, logged(), "deadline", "the caller gets that error")
+
 				require.NoError(t, send(t.Context()))
 				require.Len(t, broker.Messages("dead"), 1)
+				before := logged()
+				time.Sleep(time.Hour)
+				assert.Equal(t, before, logged(), "a stored letter is not reported as waiting")
 			})
 		})
 	}
@@ -140,7 +160,8 @@ func TestCourierDeadLetterFailsOnlyIfAnotherTryCannotHelp(t *testing.T) {
 			"a topic":       c.DeadLetter(t.Context(), broken, Topic.Named("dead"), errNoStock),
 			"no source":     c.DeadLetter(t.Context(), View{Message: broken.Message}, dead, errNoStock),
 			"a wildcard":    c.DeadLetter(t.Context(), Consumer{Destination: Queue.Named("#")}.View(broken.Message, time.Now()), dead, errNoStock),
-			"no message":    c.DeadLetter(t.Context(), View{}, dead, errNoStock),
+			"a bad name":    c.DeadLetter(t.Context(), broken, Queue.Named("a::b::c"), errNoStock),
+			"no message":    c.DeadLetter(t.Context(), Consumer{Destination: Queue.Named("orders")}.View(nil, time.Now()), dead, errNoStock),
 			"no connection": NewCourier(nil).DeadLetter(t.Context(), broken, dead, errNoStock),
 		} {
 			assert.ErrorIs(t, err, ErrNotSent, name)
@@ -151,6 +172,15 @@ func TestCourierDeadLetterFailsOnlyIfAnotherTryCannotHelp(t *testing.T) {
 		began := time.Now()
 		assert.ErrorAs(t, c.DeadLetter(t.Context(), good, dead, errNoStock), new(*amqp.ConnError))
 		assert.Equal(t, time.Minute, time.Since(began))
+	})
+}
+
+func TestCourierDeadLetterSurvivesAReasonThatPanics(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker := new(amqptest.Broker)
+		original := fromOrders(t, Artemis(), &amqp.Message{Value: "a"})
+		require.NoError(t, dialCourier(t, broker.Dial()).DeadLetter(t.Context(), original, Queue.Named("dead"), (*net.OpError)(nil)))
+		assert.Contains(t, lastIn(t, broker, "dead").ApplicationProperties["DeadLetterReason"], "nil pointer")
 	})
 }
 

@@ -36,6 +36,11 @@ func (b *Broker) CloseWith(address string, failure []byte) {
 	b.eachLink(address, func(l *link) { l.Detach(true, failure) })
 }
 
+// EndSessions ends the sessions that have a link of an address, with an error from [Failure], or with none.
+func (b *Broker) EndSessions(address string, failure []byte) {
+	b.eachLink(address, func(l *link) { l.EndSession(failure) })
+}
+
 // Abort starts and aborts a delivery to each receiver of an address that has credit.
 func (b *Broker) Abort(address string, start []byte) {
 	b.eachLink(address, func(l *link) {

@@ -83,6 +83,7 @@ type Conn struct {
 	maxFrame   uint32 // of the client
 	deliveries uint32
 	sessions   map[uint16]*session // by channel
+	ending     map[uint16]bool     // the channels on which the broker has sent an end, and awaits the answer
 }
 
 // A session holds links, and counts their transfers [amqp 2.5.6].
@@ -95,7 +96,7 @@ type session struct {
 
 // NewConn returns a connection that passes each of its frames to write, which may keep it.
 func NewConn(h Handler, write func(Frame)) *Conn {
-	return &Conn{handler: h, write: write, sessions: map[uint16]*session{}}
+	return &Conn{handler: h, write: write, sessions: map[uint16]*session{}, ending: map[uint16]bool{}}
 }
 
 // Receive handles a frame of the client, and may keep it. After an error, close the socket and call
@@ -141,6 +142,10 @@ func (c *Conn) Receive(f Frame) error {
 			}
 		}
 	case performEnd:
+		if c.ending[channel] { // this is the client's answer
+			delete(c.ending, channel)
+			return nil
+		}
 		c.end(channel)
 		c.send(channel, composite(performEnd))
 	case performClose:

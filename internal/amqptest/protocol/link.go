@@ -125,6 +125,13 @@ func (l *Link) Detach(closed bool, failure []byte) {
 	l.detached, l.credit = true, 0
 }
 
+// EndSession ends the link's session with an encoded error, which may be nil.
+func (l *Link) EndSession(failure []byte) {
+	l.conn.end(l.channel)
+	l.conn.ending[l.channel] = true
+	l.conn.send(l.channel, composite(performEnd, failure))
+}
+
 // Detached reports whether the link has ended, or the broker has detached it.
 func (l *Link) Detached() bool { return l.detached || l.ended }
 

@@ -1,8 +1,6 @@
 package clienttest
 
 import (
-	"net"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,15 +12,10 @@ import (
 func TestQuestionDoesNotBorrowAnEndedSession(t *testing.T) {
 	withRigs(t, map[string]string{"the repaired name works": "app.dead", "another wrong name is refused": "app.other"}, func(t *testing.T, g *rig, queue string) {
 		change := g.manage(misplacedQueue())
-		socket := new(endingConn)
-		g.wrapSockets(func(conn net.Conn) net.Conn {
-			socket.Conn = conn
-			return socket
-		})
 		g.dial()
 		require.ErrorContains(t, g.forwardTo("app.dead"), `name it "app::app.dead"`)
 		time.Sleep(time.Second)
-		socket.endFirstSession()
+		g.broker.EndSessions("app.dead", nil)
 		change(resources{"queue.app.dead": `["app.dead"]`, "queue.app.other": `["app"]`, "address.app.other": `[[]]`})
 		time.Sleep(time.Second)
 
@@ -53,24 +46,4 @@ func TestStopOfAConsumerLeavesOtherMessagesChecked(t *testing.T) {
 		require.Error(t, <-done)
 		require.ErrorContains(t, errSend, `name it "app::app.dead"`)
 	})
-}
-
-// An endingConn makes the broker end a session. It sends an end in the Client's name, and then hides the Client's own.
-type endingConn struct {
-	net.Conn
-	hides atomic.Bool
-}
-
-const endOfFirstSession = "\x00\x00\x00\x0c\x02\x00\x00\x00\x00\x53\x17\x45"
-
-func (c *endingConn) endFirstSession() {
-	c.hides.Store(true)
-	must(c.Conn.Write([]byte(endOfFirstSession)))
-}
-
-func (c *endingConn) Write(b []byte) (int, error) {
-	if string(b) == endOfFirstSession && c.hides.Swap(false) {
-		return len(b), nil
-	}
-	return c.Conn.Write(b)
 }
