@@ -207,7 +207,8 @@ func TestWorkersKeepAMessageUntilItsLetterIsStored(t *testing.T) {
 					broker.Publish("orders", encoded)
 				}
 				c := dialCourier(t, broker.Dial())
-				w, calls := workersWithLetters(c), map[any]int{}
+				w, calls, logged := workersWithLetters(c), map[any]int{}, defaultLog(t)
+				w.Logger = slog.Default()
 				open, err := w.Consumer.Open(t.Context(), c.conn, 1, -1)
 				require.NoError(t, err)
 				require.ErrorIs(t, w.Run(endingIn(t, time.Hour), open.Receiver, func(_ context.Context, v View) (Outcome, error) {
@@ -220,9 +221,29 @@ func TestWorkersKeepAMessageUntilItsLetterIsStored(t *testing.T) {
 				assert.Zero(t, returns.Load())
 				assert.Empty(t, broker.Messages("orders"))
 				assert.Len(t, broker.Messages("dead"), 3)
+				assert.Regexp(t, "ERROR amqpjms: cannot move a message .*dead.*out of stock", logged())
+				assert.Equal(t, 3, strings.Count(logged(), "ERROR amqpjms: message given up and moved"))
 			})
 		})
 	}
+}
+
+// A handler's error counts, whatever outcome it returns beside it.
+func TestWorkersRetryAnErrorBesideRejected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker := new(amqptest.Broker)
+		ordersOn(t, broker, "bad")
+		c := dialCourier(t, broker.Dial())
+		w, calls := workersWithLetters(c), 0
+		open := must(w.Consumer.Open(t.Context(), c.conn, 1, -1))
+		_ = w.Run(endingIn(t, time.Hour), open.Receiver, func(context.Context, View) (Outcome, error) {
+			calls++
+			return Rejected, errNoStock
+		})
+		require.NoError(t, open.Leave(t.Context()))
+		assert.Equal(t, 1+w.Retries, calls)
+		assert.Equal(t, "out of stock", lastIn(t, broker, "dead").ApplicationProperties["DeadLetterReason"])
+	})
 }
 
 // The message is too large for the dead-letter queue.
@@ -518,6 +539,24 @@ func TestAFullDeadLetterQueueHoldsUpNoOther(t *testing.T) {
 		assert.NoError(t, c.DeadLetter(endingIn(t, time.Second), original, Queue.Named("other"), errNoStock))
 		letters.Wait()
 	})
+}
+
+// The queue takes the letter after 10 s, which is too soon for an error in the log, or never. The run stops after 20 s.
+func TestWorkersAcceptNoMessageWhoseLetterStillWaits(t *testing.T) {
+	for lag, left := range map[time.Duration]int{10 * time.Second: 0, time.Hour: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			broker := &amqptest.Broker{Lag: func(string) time.Duration { return lag }}
+			ordersOn(t, broker, "bad")
+			c, logged := dialCourier(t, broker.Dial()), defaultLog(t)
+			w := workersWithLetters(c)
+			w.Logger = slog.Default()
+			open := must(w.Consumer.Open(t.Context(), c.conn, 1, -1))
+			_ = w.Run(endingIn(t, 20*time.Second), open.Receiver, func(context.Context, View) (Outcome, error) { return Rejected, nil })
+			require.NoError(t, open.Leave(t.Context()))
+			assert.Len(t, broker.Messages("orders"), left)
+			assert.NotContains(t, logged(), "cannot move")
+		})
+	}
 }
 
 // Reply fails at once after Close, and the run may not have begun to stop. RabbitMQ would delete the rejected request.
