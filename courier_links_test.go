@@ -203,9 +203,32 @@ func TestCourierGivesUpOnOneStuckRequesterAfterAnother(t *testing.T) {
 				assert.Equal(t, 30*time.Second, time.Since(began), name)
 			}
 			assert.Equal(t, 3, framesNamed(broker, "end"), "the session of each ping")
+
+			time.Sleep(10 * time.Second) // after which a reply may try the requester again
+			stopping, stop := context.WithCancel(t.Context())
+			time.AfterFunc(time.Second, stop)
+			err := c.Reply(stopping, requestFrom("2", TemporaryQueue), &amqp.Message{Value: "a"})
+			assert.ErrorIs(t, err, context.Canceled, name)
+			assert.NotErrorIs(t, err, ErrPermanent, "%s: a service that stops must keep its request", name)
 			require.NoError(t, c.Close(t.Context()))
 		})
 	}
+}
+
+// The broker allows no further session.
+func TestCourierOpensANewReplyQueueOnlyAfterTheLastOneHasLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker := &amqptest.Broker{Sessions: 2}
+		conn, session := dialOwn(t, slowSocket{broker.Dial()})
+		sender := must(Producer{Destination: Queue.Named("prices")}.Open(t.Context(), session))
+		c := NewCourier(conn)
+		for range 2 {
+			time.AfterFunc(time.Second, func() { broker.Delete(*lastIn(t, broker, "prices").Properties.ReplyTo) })
+			_, err := c.Request(t.Context(), sender, &amqp.Message{Value: "a"})
+			require.ErrorContains(t, err, "the temporary queue is lost")
+		}
+		require.NoError(t, c.Close(t.Context()))
+	})
 }
 
 // The calls have no deadline, so none of their errors may look like one.
