@@ -224,7 +224,7 @@ func TestCourierOpensANewReplyQueueOnlyAfterTheLastOneHasLeft(t *testing.T) {
 		c := NewCourier(conn)
 		for range 2 {
 			time.AfterFunc(time.Second, func() { broker.Delete(*lastIn(t, broker, "prices").Properties.ReplyTo) })
-			_, err := c.Request(t.Context(), sender, &amqp.Message{Value: "a"})
+			_, err := c.Request(endingIn(t, time.Minute), sender, &amqp.Message{Value: "a"})
 			require.ErrorContains(t, err, "the temporary queue is lost")
 		}
 		require.NoError(t, c.Close(t.Context()))
@@ -258,13 +258,13 @@ func TestCourierSaysWhetherCloseCameBeforeTheSend(t *testing.T) {
 			assert.ErrorIs(t, answerOn(t.Context(), c, "q"), want)
 			require.NoError(t, c.Close(t.Context()))
 
-			require.NoError(t, c.conn.Close())
+			_ = c.conn.Close() // it can fail on a pipe that the broker has closed first
 			assert.ErrorIs(t, answerOn(t.Context(), c, "q"), ErrClosed, "the first cause stays")
 		})
 	}
 }
 
-func TestCourierOpensNothingForACanceledCall(t *testing.T) {
+func TestCourierOpensNothingAfterItsDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		broker := new(amqptest.Broker)
 		c := dialCourier(t, broker.Dial())

@@ -520,13 +520,12 @@ func TestCourierWarnsOnceOfRepliesWithAWrongID(t *testing.T) {
 		logged := defaultLog(t)
 		broker, ask := echoing(t)
 		reply := must(ask(time.Minute, &amqp.Message{Value: "a"}))
-		for _, row := range []struct {
-			id       any
-			warnings int
-		}{{reply.Properties.CorrelationID, 0}, {"wrong", 1}, {"wrong too", 1}, {nil, 2}, {nil, 2}} {
-			broker.Publish(*reply.Properties.ReplyTo, must((&amqp.Message{Properties: &amqp.MessageProperties{CorrelationID: row.id}, Value: "a"}).MarshalBinary()))
+		for warnings, ids := range [][]any{{reply.Properties.CorrelationID}, {"wrong", "wrong too", "wrong again"}, {nil, nil}} {
+			for _, id := range ids { // several, because an idFilter can take one for a known id
+				broker.Publish(*reply.Properties.ReplyTo, must((&amqp.Message{Properties: &amqp.MessageProperties{CorrelationID: id}, Value: "a"}).MarshalBinary()))
+			}
 			synctest.Wait()
-			assert.Equal(t, row.warnings, strings.Count(logged(), "WARN amqpjms: reply dropped"), row.id)
+			assert.Equal(t, warnings, strings.Count(logged(), "WARN amqpjms: reply dropped"), ids)
 		}
 	})
 }
@@ -696,22 +695,23 @@ func TestCourierBlamesNoRequesterForOtherDelays(t *testing.T) {
 
 // The broker has a limit that it does not announce. It closes the link for a large reply, and answers no other on that link.
 func TestCourierBelievesASizeErrorOnlyForALoneMessage(t *testing.T) {
-	for _, together := range []int{1, 2} {
+	for _, starts := range [][]time.Duration{{0}, {0, 0}, {0, time.Second}} {
 		synctest.Test(t, func(t *testing.T) {
-			transfers := 0
+			transfers, together := 0, len(starts)
 			broker := &amqptest.Broker{Outcome: func(string, []byte) []byte {
 				transfers++
 				return map[bool][]byte{true: amqptest.NoAnswer(), false: amqptest.Accepted()}[transfers <= together]
 			}}
 			c := dialCourier(t, broker.Dial())
 			var replies sync.WaitGroup
-			for range together {
+			for _, start := range starts {
 				replies.Go(func() {
+					time.Sleep(start)
 					err := c.Reply(t.Context(), requestFrom("replies", Queue), &amqp.Message{Value: "a"})
 					assert.Equal(t, together == 1, errors.Is(err, ErrUnsendable), err)
 				})
-				synctest.Wait() // so that the first is alone when it begins
 			}
+			time.Sleep(2 * time.Second)
 			broker.CloseWith("replies", amqptest.Failure("amqp:link:message-size-exceeded", nil))
 			replies.Wait()
 		})

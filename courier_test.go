@@ -28,17 +28,34 @@ func dialCourier(t *testing.T, socket net.Conn) *Courier {
 	return NewCourier(conn)
 }
 
-// defaultLog records slog's default output until the test ends, which must therefore not be a parallel one. Call the result
-// only while nothing logs.
+// defaultLog records slog's default output until the test ends, which must therefore not be a parallel one.
 func defaultLog(t *testing.T) (logged func() string) {
-	var text strings.Builder
+	text := new(sharedText)
 	output, level := log.Writer(), slog.SetLogLoggerLevel(slog.LevelInfo)
-	log.SetOutput(&text)
+	log.SetOutput(text)
 	t.Cleanup(func() {
 		slog.SetLogLoggerLevel(level)
 		log.SetOutput(output)
 	})
 	return text.String
+}
+
+// A sharedText is a strings.Builder for several goroutines.
+type sharedText struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (s *sharedText) Write(b []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.text.Write(b)
+}
+
+func (s *sharedText) String() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.text.String()
 }
 
 // fromOrders returns m as a consumer of the queue orders receives it.

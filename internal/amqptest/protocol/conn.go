@@ -122,7 +122,9 @@ func (c *Conn) Receive(f Frame) error {
 	case performBegin:
 		return c.begin(channel, fields)
 	case performAttach:
-		c.handler.Attach(c.newLink(channel, f.Body(), fields))
+		if hasCrossedEnd := c.ending[channel] && c.sessions[channel] == nil; !hasCrossedEnd {
+			c.handler.Attach(c.newLink(channel, f.Body(), fields))
+		}
 	case performFlow:
 		if l := c.link(channel, at(fields, 4)); l != nil && !l.detached {
 			l.receiveFlow(fields)

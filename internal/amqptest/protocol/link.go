@@ -127,6 +127,9 @@ func (l *Link) Detach(closed bool, failure []byte) {
 
 // EndSession ends the link's session with an encoded error, which may be nil.
 func (l *Link) EndSession(failure []byte) {
+	if l.ended {
+		return
+	}
 	l.conn.end(l.channel)
 	l.conn.ending[l.channel] = true
 	l.conn.send(l.channel, composite(performEnd, failure))

@@ -102,6 +102,21 @@ func TestClientExplainsSilentPort(t *testing.T) {
 	})
 }
 
+// The peer speaks TLS, or has answered the open. So neither the port nor a long IdleTimeout is the cause.
+func TestClientBlamesNoSettingForASilentPeerThatHasAnswered(t *testing.T) {
+	withRigs(t, map[string]string{"after TLS": "amqps", "after the open": "amqp"}, func(t *testing.T, g *rig, scheme string) {
+		g.options.Conn.IdleTimeout = time.Hour
+		g.broker.IgnoresBegin = func(int, int) bool { return true }
+		if scheme == "amqps" {
+			g.options.Conn.TLSConfig = g.serveTLS()
+			g.broker.SASL = func(c net.Conn) bool { return onlyError(io.Copy(io.Discard, c)) != nil }
+		}
+		err := g.dialURL(scheme + "://user:" + rigPassword + "@127.0.0.1")
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.NotRegexp(t, "check the port|IdleTimeout", err.Error())
+	})
+}
+
 // A distantConn takes a millisecond for each read.
 type distantConn struct{ net.Conn }
 

@@ -172,3 +172,16 @@ func TestClientSendWaitsForConnection(t *testing.T) {
 		require.Len(t, g.stored("q"), 1)
 	})
 }
+
+// Artemis before 2.36 would expire such a message on arrival, unless it has an expiry time.
+func TestSendReturnsTheExpiryTimeThatItAddsToALongTTL(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		const life = 30 * 24 * time.Hour
+		g.dial()
+		m := amqpjms.NewText("a")
+		m.TTL = amqpjms.Some(uint32(life.Milliseconds()))
+		s := must(g.Send(t.Context(), toQueue("q"), m))
+		want := time.Now().Add(life).UnixMilli()
+		require.Equal(t, []int64{want, want}, []int64{s.Expiration, g.stored("q")[0].Properties.AbsoluteExpiryTime.UnixMilli()})
+	})
+}
