@@ -314,3 +314,22 @@ func TestRetryAndPartialBatchThatAreDueTogetherAreBothHandled(t *testing.T) {
 		}
 	})
 }
+
+func TestStatusCountsEachMessageOfABatch(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		g.publish("q", "1", "2", "3")
+		var sizes []int
+		done := inBackground(func() error {
+			o := &amqpjms.ConsumeOptions{Batch: 3, BatchWait: time.Second}
+			return g.ConsumeBatches(g.within(time.Hour), fromQueue("q"), o, func(_ context.Context, batch []amqpjms.View) error {
+				sizes = append(sizes, len(batch))
+				return map[int]error{1: io.EOF}[len(sizes)]
+			})
+		})
+		time.Sleep(time.Minute)
+		require.Equal(t, amqpjms.ConsumerStatus{Consumer: fromQueue("q"), Handled: 3, Retried: 3}, g.consumer())
+		require.NoError(t, <-done)
+		require.Equal(t, 3, sizes[0])
+	})
+}

@@ -616,3 +616,32 @@ func TestTransactWaitsForAConnectionThatIsGoingDown(t *testing.T) {
 		}
 	})
 }
+
+func TestStatusCountsEachMessageOfATransaction(t *testing.T) {
+	withRig(t, func(t *testing.T, g *rig) {
+		g.dial()
+		beforeCommit := func() {}
+		send := func(n int) error {
+			return g.Transact(g.within(time.Minute), func(tx *amqpjms.Tx) error {
+				for range n {
+					must(tx.Send(toQueue("q"), amqpjms.NewText("a")))
+				}
+				beforeCommit()
+				return nil
+			})
+		}
+		require.NoError(t, send(2))
+		g.broker.Commit = func([][]byte) []byte { return amqptest.Rejected() }
+		require.Error(t, send(3))
+		g.broker.Commit = func([][]byte) []byte { return amqptest.NoAnswer() }
+		require.ErrorIs(t, send(4), amqpjms.ErrOutcomeUnknown)
+		beforeCommit = func() {
+			g.down.Store(true)
+			g.broker.Cut()
+			time.Sleep(time.Second)
+		}
+		require.ErrorIs(t, send(5), amqpjms.ErrNotSent)
+		s := g.Status()
+		require.Equal(t, []int64{2, 3 + 5, 4}, []int64{s.Sent, s.NotSent, s.Unknown})
+	})
+}
