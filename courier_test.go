@@ -106,10 +106,7 @@ func TestCourierDeadLetterKeepsAnyBody(t *testing.T) {
 func failingLetters(t *testing.T, fault string) *amqptest.Broker {
 	end := time.Now().Add(9 * time.Minute)
 	has := func(f string) bool { return f == fault && time.Now().Before(end) }
-	var broker *amqptest.Broker
-	room := time.AfterFunc(time.Until(end), func() { broker.Unblock("dead") })
-	t.Cleanup(func() { room.Stop() })
-	broker = &amqptest.Broker{
+	broker := &amqptest.Broker{
 		Product: announcedArtemis,
 		Answer: func(a amqptest.Attach) (answer amqptest.Answer) {
 			if a.Address != "dead" {
@@ -132,6 +129,8 @@ func failingLetters(t *testing.T, fault string) *amqptest.Broker {
 			return amqptest.Accepted()
 		},
 	}
+	room := time.AfterFunc(time.Until(end), func() { broker.Unblock("dead") })
+	t.Cleanup(func() { room.Stop() })
 	return broker
 }
 
