@@ -260,8 +260,7 @@ func TestClientStatusShowsDeletedQueue(t *testing.T) {
 			require.NoError(t, c.Status().Err)
 
 			s.management.deleteQueue(t, q.destination.Name)
-			c.awaitLog(t, "not-found")
-			require.ErrorContains(t, c.Status().Err, "not-found")
+			c.awaitErr(t, "not-found")
 			require.True(t, c.Connected())
 
 			require.NoError(t, s.management.declareQueue(patiently(t), q.destination.Name, queueType))

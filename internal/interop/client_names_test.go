@@ -155,7 +155,7 @@ func TestWrongNamesOnArtemis(t *testing.T) {
 			c = s.service(t) // which has no answers yet
 			c.sendTexts(t, source, "letter")
 			in := c.start(t, source.consumer(), amqpjms.ConsumeOptions{DeadLetter: wrong}, refuseAll)
-			c.awaitLog(t, "Artemis would drop its dead letter")
+			c.awaitErr(t, "Artemis would drop its dead letter")
 			require.ErrorContains(t, c.Status().Err, named(r.advice))
 			in.stop()
 
