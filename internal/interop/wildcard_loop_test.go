@@ -6,7 +6,6 @@ import (
 	"context"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/amqpjms/amqpjms"
 	"github.com/stretchr/testify/assert"
@@ -75,7 +74,8 @@ func (l loopCase) run(t *testing.T, s *site) {
 		back := in.next(t)
 		assert.True(t, isDeadLetter(back))
 		c.awaitLog(t, "the consumer's own dead letter")
-		assert.Eventually(t, func() bool { return c.Status().Err != nil }, patience, time.Millisecond)
+		c.awaitConsumer(t, "the letter, and its return", func(s amqpjms.ConsumerStatus) bool { return s.GivenUp > 0 && s.Err != nil })
+		assert.Error(t, c.Status().Err)
 		assert.EqualValues(t, 1, c.Status().Consumers[0].GivenUp)
 		return
 	}

@@ -622,7 +622,7 @@ func TestStatusCountsEachMessageOfATransaction(t *testing.T) {
 		g.dial()
 		beforeCommit := func() {}
 		send := func(n int) error {
-			return g.Transact(g.within(time.Minute), func(tx *amqpjms.Tx) error {
+			return g.Transact(g.within(30*time.Second), func(tx *amqpjms.Tx) error {
 				for range n {
 					must(tx.Send(toQueue("q"), amqpjms.NewText("a")))
 				}
