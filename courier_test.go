@@ -177,6 +177,7 @@ func TestCourierDeadLetterFailsOnlyIfAnotherTryCannotHelp(t *testing.T) {
 			"no source":     c.DeadLetter(t.Context(), View{Message: broken.Message}, dead, errNoStock),
 			"a wildcard":    c.DeadLetter(t.Context(), Consumer{Destination: Queue.Named("#")}.View(broken.Message, time.Now()), dead, errNoStock),
 			"a bad name":    c.DeadLetter(t.Context(), broken, Queue.Named("a::b::c"), errNoStock),
+			"the zero View": c.DeadLetter(t.Context(), View{}, dead, errNoStock),
 			"no message":    c.DeadLetter(t.Context(), Consumer{Destination: Queue.Named("orders")}.View(nil, time.Now()), dead, errNoStock),
 			"no connection": NewCourier(nil).DeadLetter(t.Context(), broken, dead, errNoStock),
 		} {

@@ -260,7 +260,8 @@ func TestClientStatusShowsDeletedQueue(t *testing.T) {
 			require.NoError(t, c.Status().Err)
 
 			s.management.deleteQueue(t, q.destination.Name)
-			c.awaitErr(t, "not-found")
+			c.awaitLog(t, "not-found")
+			require.ErrorContains(t, c.Status().Err, "not-found")
 			require.True(t, c.Connected())
 
 			require.NoError(t, s.management.declareQueue(patiently(t), q.destination.Name, queueType))

@@ -155,7 +155,8 @@ func TestWrongNamesOnArtemis(t *testing.T) {
 			c = s.service(t) // which has no answers yet
 			c.sendTexts(t, source, "letter")
 			in := c.start(t, source.consumer(), amqpjms.ConsumeOptions{DeadLetter: wrong}, refuseAll)
-			c.awaitErr(t, "Artemis would drop its dead letter")
+			c.awaitLog(t, "Artemis would drop its dead letter")
+			c.awaitConsumer(t, "the error, which follows the log", func(s amqpjms.ConsumerStatus) bool { return s.Err != nil })
 			require.ErrorContains(t, c.Status().Err, named(r.advice))
 			in.stop()
 
